@@ -136,10 +136,20 @@ pub(crate) fn build_go_seller() -> Result<(), Trouble> {
     build_go_package("./seller", &go_seller())
 }
 
+/// Has the flags of the module's own tests, whose compiled packages it shares.
+pub(crate) fn build_go_race_program() -> Result<(), Trouble> {
+    let mut go = Command::new("go");
+    go.args(["build", "-race", "-gcflags=all=-dwarf=false", "-o"]);
+    run_go(go.arg(go_race_program()).arg("./ours"))
+}
+
 fn build_go_package(package: &str, program: &Path) -> Result<(), Trouble> {
     let mut go = Command::new("go");
-    go.current_dir(workspace_dir().join("testing/drivers/go")).env("CGO_ENABLED", "0");
-    go.args(["build", "-o"]).arg(program).arg(package);
+    run_go(go.env("CGO_ENABLED", "0").args(["build", "-o"]).arg(program).arg(package))
+}
+
+fn run_go(go: &mut Command) -> Result<(), Trouble> {
+    go.current_dir(workspace_dir().join("testing/drivers/go"));
     let status = go.status().map_err(|e| format!("cannot run {go:?}: {e}; install Go"))?;
     if !status.success() {
         return Err(format!("{go:?} ended with {status}").into());
@@ -149,6 +159,11 @@ fn build_go_package(package: &str, program: &Path) -> Result<(), Trouble> {
 
 pub(crate) fn go_program() -> PathBuf {
     workspace_dir().join("target/interop/tenure-go")
+}
+
+/// The same with the race detector.
+pub(crate) fn go_race_program() -> PathBuf {
+    workspace_dir().join("target/interop/tenure-go-race")
 }
 
 pub(crate) fn go_seller() -> PathBuf {

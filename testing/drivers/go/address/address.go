@@ -14,6 +14,18 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
+// Split returns a URL for each server of a quorum, which is a list of HOST:PORT or of URLs. Any other setup has one.
+func Split(address string) []string {
+	switch strings.Count(address, "://") {
+	case 0:
+		return strings.Split("redis://"+strings.ReplaceAll(address, ",", ",redis://"), ",")
+	case 1:
+		return []string{address}
+	default:
+		return strings.Split(address, ",")
+	}
+}
+
 // Options accepts HOST:PORT, and addresses with redis://, rediss://, redis-cluster:// and
 // redis-sentinel://. It knows a login, and the settings master_name and ca.
 func Options(address string) redis.UniversalOptions {

@@ -133,6 +133,7 @@ func (w worker) takeTurn(t turn) {
 // Returns the error of the acquisition.
 func (w worker) acquireAndHold(t turn) error {
 	options := tenure.Options{TTL: micros(w.TTL), ConfirmHandOver: t.MinValidity != nil}
+	options.ManualRenewal = t.Style == "Expire" || t.Style == "Extend"
 	if t.Style == "Deadline" {
 		return w.runUntilDeadline(t, w.client.Lock(t.Key, options))
 	}
@@ -216,6 +217,9 @@ func (w worker) hold(t turn, guard *tenure.Guard, release func(context.Context) 
 	}
 	w.record(began, "Begin", begin)
 	w.count("read", t, guard)
+	if t.Style == "Extend" {
+		go w.keepExtending(guard)
+	}
 	reading := w.startFencedRead(t, guard)
 	done := time.After(micros(began + t.Hold - now()))
 	validUntil, isOneStep := w.secureStep(t, guard)
@@ -247,6 +251,19 @@ func (w worker) hold(t turn, guard *tenure.Guard, release func(context.Context) 
 	}
 	if err := release(context.Background()); err != nil && loss == nil {
 		w.record(now(), "Error", fields{"text": err.Error()})
+	}
+}
+
+// Renews as often as the client would, until the release or the loss.
+func (w worker) keepExtending(guard *tenure.Guard) {
+	for {
+		select {
+		case <-guard.Context().Done():
+			return
+		case <-time.After(micros(w.TTL / 3)):
+			// The history has the loss, if one follows.
+			_ = guard.Extend(guard.Context(), micros(w.TTL))
+		}
 	}
 }
 

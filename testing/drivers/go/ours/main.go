@@ -25,7 +25,8 @@ func main() {
 		runHolder(os.Args[3])
 		return
 	}
-	servers := address.Options(os.Args[2])
+	urls := address.Split(os.Args[2])
+	servers := address.Options(urls[0])
 	p := &program{
 		firstServer: servers.Addrs[0],
 		options:     tenure.Options{TTL: turns.Millis(os.Args[3])},
@@ -35,7 +36,12 @@ func main() {
 	}
 	servers.Dialer = p.dial
 	var err error
-	if p.client, err = tenure.Open(servers, clientOptions(os.Args[2])...); err != nil {
+	if len(urls) > 1 {
+		p.client, err = tenure.OpenURL(strings.Join(urls, ","), quiet)
+	} else {
+		p.client, err = tenure.Open(servers, clientOptions(urls[0])...)
+	}
+	if err != nil {
 		log.Fatal(err)
 	}
 	orders := make(chan order)

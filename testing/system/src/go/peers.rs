@@ -4,10 +4,12 @@ use std::process::Command;
 use std::time::Duration;
 
 use libtest_mimic::Trial;
+use tenure::blocking::Client;
 use tenure_testkit::{Deployment, Server, Setup};
 
 use crate::exclusion::late_calls;
 use crate::pair::{Pair, Side};
+use crate::peers::PeerKind;
 use crate::toolchains::go_program;
 use crate::{
     End, OwnClient, Peer, Program, Trouble, build_go_program, built, cases, hand_over, named, ports,
@@ -18,12 +20,21 @@ pub(super) fn run() -> Result<bool, Trouble> {
     build_go_program()?;
     let mut peers = named(&[])?;
     peers.retain(Peer::is_go);
-    let trial = |peer: Peer| {
-        Trial::test(format!("tenure-go and {} exclude each other", peer.name), move || {
+    let mut trials = Vec::new();
+    for peer in built(peers)? {
+        let name = format!("tenure-go and {} exclude each other", peer.name);
+        trials.push(Trial::test(&name, move || {
             Ok(exclude_each_other(peer, Deployment::start(Setup::Server).servers())?)
-        })
-    };
-    cases::run(built(peers)?.into_iter().map(trial).collect(), "", 1)
+        }));
+        if peer.kind == PeerKind::Quorum {
+            trials.push(Trial::test(name + " on three servers", move || {
+                let quorum = Deployment::start(Setup::Quorum(3));
+                Client::connect(&quorum.url())?.open_new(TTL)?;
+                Ok(exclude_each_other(peer, quorum.servers())?)
+            }));
+        }
+    }
+    cases::run(trials, "", 1)
 }
 
 /// Each side waits for the other, and leaves the other's key alone after it has lost its own.

@@ -19,7 +19,9 @@ pub use self::counters::Counters;
 use self::rust::Settings;
 pub use self::workload::{TAG, Workload};
 use crate::history::micros;
-use crate::toolchains::{build_go_program, ensure_node_package, go_program, node_program};
+use crate::toolchains::{
+    build_go_program, ensure_node_package, go_program, go_race_program, node_program,
+};
 use crate::{Trouble, installed, releases};
 
 /// One of tenure's clients.
@@ -86,6 +88,8 @@ pub struct Holder<'a> {
     pub history: &'a Path,
     /// What the locks protect.
     pub counters: &'a Counters,
+    /// The directory for the reports of Go's race detector, if the holder runs under it.
+    pub races: Option<&'a Path>,
 }
 
 impl Holder<'_> {
@@ -101,12 +105,17 @@ impl Holder<'_> {
             (Client::Rust | Client::Command, ..) => Command::new(env::current_exe()?),
             (Client::Python, ..) => Command::new(installed::python()?),
             (Client::Go, ..) => {
-                Command::new(released_go_program().transpose()?.unwrap_or_else(go_program))
+                let todays = if self.races.is_some() { go_race_program() } else { go_program() };
+                Command::new(released_go_program().transpose()?.unwrap_or(todays))
             }
             (Client::Node, ..) => node_program("holder.js"),
         };
         if client == Client::Python {
             command.arg(workspace_dir().join("testing/drivers/python/holder.py"));
+        }
+        if let Some(directory) = self.races {
+            // An exit code would miss the races of a holder that is killed.
+            command.env("GORACE", format!("exitcode=0 log_path='{}/race'", directory.display()));
         }
         let settings = Settings {
             number: self.number,

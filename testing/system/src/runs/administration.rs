@@ -1,4 +1,4 @@
-//! Faults of everyday operation. None loses data, so only a forced release may cost a lease.
+//! Faults of everyday operation. Only a forced release and an emptied server may cost a lease.
 
 use std::thread::{self, sleep};
 
@@ -174,6 +174,29 @@ pub(super) fn crashed_voter(run: &mut Run<'_>) {
     // After the first renewal, and before the second.
     sleep(run.plan.limits.ttl / 2);
     run.fault("crashed voter", Effect::Harmless, |_| voter.kill());
+}
+
+/// Leases have two votes of three, and one of those two servers restarts without its data. A rival
+/// then finds a majority without the keys, so only the marker keeps it out.
+pub(super) fn emptied_voter(run: &mut Run<'_>) {
+    let [voter, _, taken] = run.servers.servers() else { panic!("a quorum of three") };
+    let keys = occupy_leases(taken);
+    take_leases(run);
+    run.fault("emptied voter", Effect::Outage, |run| {
+        // The holder can neither repair its leases nor learn of their end.
+        run.proxies().for_each(Proxy::black_hole);
+        order(taken, &format!("DEL {}", keys.join(" ")));
+        voter.restart_empty();
+        run.add_holder();
+        wait_until("the rival has a lock, or has tried each several times", || {
+            let history = run.history();
+            let tries = history.waits.iter().filter(|wait| wait.worker.0 == 1).count();
+            history.holds.len() > keys.len() || tries > 3 * keys.len()
+        });
+        run.proxies().for_each(Proxy::heal);
+        // The server stays closed, so calls may fail until the end.
+        run.finish();
+    });
 }
 
 /// A slow server must permit a third of the holds that a dead one does. Each client is closer to

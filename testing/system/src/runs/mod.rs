@@ -26,8 +26,10 @@ use self::failures::Failures;
 pub(crate) use self::run::wait_until;
 use self::run::{Plan, Run, secs};
 use self::selection::Selection;
+use self::stage::Stage;
 use crate::history::Violation;
 use crate::holders::Client;
+use crate::toolchains::build_go_race_program;
 use crate::{Trouble, cases, releases};
 
 /// Takes `[--full] [--all] [--seconds N] [WORD…]`, and runs the cases of that [`Selection`] whose
@@ -77,6 +79,9 @@ pub fn run(args: &[String]) -> Result<bool, Trouble> {
             client.prepare()?;
         }
     }
+    if selected.iter().any(Case::detects_races) {
+        build_go_race_program()?;
+    }
     for commit in selected.iter().filter_map(|case| case.plan.release) {
         releases::go_program(commit)?;
     }
@@ -113,7 +118,11 @@ enum Load {
 impl Load {
     fn of(plan: &Plan) -> Self {
         match plan.name {
-            "storm" | "family_shares" | "new_addresses" | "new_addresses_silent" => Self::Heavy,
+            "storm"
+            | "storm_mixed"
+            | "family_shares"
+            | "new_addresses"
+            | "new_addresses_silent" => Self::Heavy,
             "crowd" | "sale" => Self::Crowd,
             name if name.starts_with("overload") => Self::Crowd,
             _ => Self::Light,
@@ -158,6 +167,11 @@ impl Case {
     fn name(&self) -> String {
         let Self { plan, client, kind, .. } = self;
         format!("{}::{}::{}::{}", client.name(), plan.stage.name(), plan.name, kind.name())
+    }
+
+    /// At a quorum, the replies of several servers change one lease at the same time.
+    fn detects_races(&self) -> bool {
+        self.client == Client::Go && matches!(self.plan.stage, Stage::Quorum(_))
     }
 
     fn check(&self) -> Result<(), Failed> {

@@ -4,9 +4,9 @@ use tenure_testkit::ServerKind::{Redis70, Redis88, Valkey91};
 
 use super::addresses::{readdress_nodes, replace_dead_sentinels, replace_silent_sentinels};
 use super::administration::{
-    atomic_migration, compete, crashed_voter, forced_release, full_memory, idle_timeout,
-    revoked_channels, revoked_scripts, rolling_upgrade, sale, silent_connections, slow_voter,
-    stale_sentinel, switch_over, write_pause,
+    atomic_migration, compete, crashed_voter, emptied_voter, forced_release, full_memory,
+    idle_timeout, revoked_channels, revoked_scripts, rolling_upgrade, sale, silent_connections,
+    slow_voter, stale_sentinel, switch_over, write_pause,
 };
 use super::cloud::{frozen_client, login_outage};
 use super::failovers::{
@@ -14,7 +14,7 @@ use super::failovers::{
     replace_by_hand, unseen_kill,
 };
 use super::moving_data::{lagging_read_replica, migrate_shares};
-use super::run::{Fault, Plan, TTL, WITHOUT_GO, secs};
+use super::run::{Fault, Plan, TTL, secs};
 use super::stage::Stage;
 use super::storms::{
     check_leftovers, client_storm, contend, depose_leaders, overload, quorum_storm, server_storm,
@@ -43,7 +43,8 @@ fn storms() -> Vec<Plan> {
     quorum.limits.min_validity = quorum.limits.ttl / 4;
     quorum.limits.min_holds = 20;
     vec![
-        quorum.processes(4).in_ci(&[Rust]),
+        quorum.mixed("storm_mixed").processes(4).in_ci(&[Go]),
+        quorum.processes(4).clients(&[Rust, Go]).in_ci(&[Rust]),
         plan("storm", Stage::Durable, Cancellations, &[server_storm, check_leftovers])
             .processes(8)
             .clients(&[Rust, Python, Go, Node])
@@ -145,12 +146,17 @@ fn administration() -> Vec<Plan> {
     let contest = |name, stage, faults: &'static [Fault]| {
         Plan::new(name, stage, Contended, faults).processes(1).calm(secs(0))
     };
+    let slow = Plan::new("slow_voter", Stage::Quorum(3), Contended, &[slow_voter]).calm(secs(0));
+    let emptied = long_leases("emptied_voter", Stage::Quorum(3), &[emptied_voter]).calm(secs(0));
     vec![
         Plan::new("crashed_voter", Stage::Quorum(3), Leases, &[crashed_voter])
             .processes(0)
             .calm(TTL)
-            .in_ci(&[Rust]),
-        Plan::new("slow_voter", Stage::Quorum(3), Contended, &[slow_voter]).calm(secs(0)),
+            .in_ci(&[Rust, Go]),
+        slow.mixed("slow_voter_mixed"),
+        slow,
+        emptied.mixed("emptied_voter_mixed"),
+        emptied.clients(&[Rust, Go]).in_ci(&[Go]),
         long_leases("atomic_migration", Stage::Cluster, &[atomic_migration])
             .kinds(&[Valkey91, Redis88])
             .calm(secs(2))
@@ -168,7 +174,7 @@ fn administration() -> Vec<Plan> {
         // The Go client promises to notice a deleted key only at its next renewal.
         long_leases("forced_release", Stage::Server, &[forced_release])
             .calm(secs(0))
-            .clients(WITHOUT_GO)
+            .clients(&[Rust, Python, Node, Command])
             .in_ci(&[Rust, Command]),
         contest("one_address", Stage::Pair, &[switch_over, compete]).in_ci(&[Rust, Go]),
         Plan::new("stale_sentinel", Stage::Sentinel, Contended, &[stale_sentinel])

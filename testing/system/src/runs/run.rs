@@ -7,12 +7,12 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use tenure_testkit::ServerKind::{self, Valkey91};
-use tenure_testkit::{Deployment, Process, Proxy, Server};
+use tenure_testkit::{Deployment, Process, Proxy, Server, TempDir};
 
 use super::Case;
 use super::stage::{Site, Stage, port_of};
 use crate::history::{Effect, Entry, Event, History, Limits, Recorder, Rule, now};
-use crate::holders::Client::{self, Command, Node, Python, Rust};
+use crate::holders::Client::{self, Command, Go, Rust};
 use crate::holders::{Counters, Holder, TAG, Workload};
 
 /// Disturbs a run, records that, and returns when the servers work again.
@@ -35,6 +35,8 @@ pub(super) struct Plan {
     pub(super) waits_for_replicas: bool,
     /// Every second holder is the Go client of this release.
     pub(super) release: Option<&'static str>,
+    /// Every second holder is in Rust, beginning with the first.
+    is_mixed: bool,
     /// The versions of the server, if the plan depends on them. CI uses the first.
     pub(super) kinds: Option<&'static [ServerKind]>,
     pub(super) clients: &'static [Client],
@@ -61,6 +63,7 @@ impl Plan {
             calm: limits.recovery + secs(2),
             waits_for_replicas: false,
             release: None,
+            is_mixed: false,
             kinds: None,
             clients: &Client::ALL,
             in_ci: &[],
@@ -68,7 +71,7 @@ impl Plan {
         if matches!(stage, Stage::Quorum(_)) {
             // A quorum keeps no order, and has all versions in one run.
             plan.rules.retain(|rule| !matches!(rule, Rule::Order | Rule::NoStarvation));
-            return plan.kinds(&[Valkey91]).clients(WITHOUT_GO);
+            return plan.kinds(&[Valkey91]);
         }
         plan
     }
@@ -99,6 +102,11 @@ impl Plan {
         Self { release: Some(commit), ..self }
     }
 
+    /// A copy in which Go contends with Rust.
+    pub(super) fn mixed(&self, name: &'static str) -> Self {
+        Self { name, is_mixed: true, clients: &[Go], ..self.clone() }
+    }
+
     pub(super) fn kinds(self, kinds: &'static [ServerKind]) -> Self {
         Self { kinds: Some(kinds), ..self }
     }
@@ -121,6 +129,7 @@ pub(super) struct Run<'a> {
     pub(super) holders: Vec<Seat>,
     pub(super) case: &'a Case,
     counters: Counters,
+    races: Option<TempDir>,
     path: &'a Path,
 }
 
@@ -147,6 +156,7 @@ impl<'a> Run<'a> {
             holders: Vec::new(),
             case,
             counters: Counters::start(guarded_ports),
+            races: case.detects_races().then(TempDir::new),
             path,
         };
         for _ in 0..plan.processes {
@@ -164,7 +174,20 @@ impl<'a> Run<'a> {
             }
         }
         run.finish();
+        run.record_races();
         run.history()
+    }
+
+    fn record_races(&self) {
+        let Some(directory) = &self.races else { return };
+        for report in fs::read_dir(directory.path()).expect("list the reports of races") {
+            let text = report.and_then(|report| fs::read_to_string(report.path()));
+            let text = text.expect("read the report of a race");
+            // The directory also has an empty lock file.
+            if !text.is_empty() {
+                self.probe("data race", Some(text));
+            }
+        }
     }
 
     /// Starts one more client process.
@@ -190,15 +213,16 @@ impl<'a> Run<'a> {
         if release.is_some() {
             self.recorder.record(Event::Released { client: number });
         }
+        let is_rust = self.plan.is_mixed && number.is_multiple_of(2);
         let holder = Holder {
-            client: self.case.client,
+            client: if is_rust { Rust } else { self.case.client },
             release,
             number,
             url,
             ttl: self.plan.limits.ttl,
-
             history: self.path,
             counters: &self.counters,
+            races: self.races.as_ref().map(TempDir::path),
         };
         let mut process = Process::spawn(&mut holder.command().expect("the holder's program"));
         process.send(&self.plan.workload.order(number, self.plan.limits.ttl, self.case.seed));
@@ -333,7 +357,5 @@ pub(super) const fn millis(count: u64) -> Duration {
 const STEP: Duration = Duration::from_millis(50);
 /// Enough for several split votes of the sentinels, of which each costs 20 s.
 const LIMIT: Duration = secs(90);
-/// The Go client has neither quorums nor key tracking.
-pub(super) const WITHOUT_GO: &[Client] = &[Rust, Python, Node, Command];
 /// The default of the libraries.
 pub(super) const TTL: Duration = secs(10);

@@ -1,8 +1,8 @@
 //! The scenarios that tenure's clients in all languages must pass, against real servers.
 //!
 //! A scenario gives orders to the clients' programs, and waits for answers and for states of the
-//! servers. It asserts no time. Unless it needs an expiry, the servers' clock stands still, so a key
-//! that goes was released, and no grant runs out however busy the host is.
+//! servers. It asserts no time. Unless it needs an expiry or a quorum, the servers' clock stands
+//! still, so a key that goes was released, and no grant runs out however busy the host is.
 
 mod faults;
 mod holding;
@@ -24,6 +24,8 @@ use crate::{OwnClient, Trouble, build_go_program, cases};
 /// A case spends most of its time waiting.
 const CASES_PER_PROCESSOR: usize = 3;
 
+const QUORUM: Setup = Setup::Quorum(3);
+
 /// Reads `[FILTER]`, and runs the cases whose names contain it. Returns whether all passed.
 ///
 /// # Errors
@@ -37,6 +39,9 @@ pub fn run(args: &[String]) -> Result<bool, Trouble> {
     for scenario in SCENARIOS {
         for &client in scenario.clients {
             for &setup in setups_of(client) {
+                if setup == QUORUM && !scenario.suits_quorum {
+                    continue;
+                }
                 let name = format!("{}, {setup}: {}", client.name(), scenario.name);
                 let servers = Arc::clone(shared.entry((setup, scenario.needs_expiry)).or_default());
                 trials.push(Trial::test(name, move || {
@@ -52,7 +57,7 @@ pub fn run(args: &[String]) -> Result<bool, Trouble> {
 /// The other clients run the library's engine, whose own tests cover all setups.
 fn setups_of(client: OwnClient) -> &'static [Setup] {
     if client == OwnClient::Go {
-        return &[Setup::Server, Setup::Cluster, Setup::Sentinel];
+        return &[Setup::Server, Setup::Cluster, Setup::Sentinel, QUORUM];
     }
     &[Setup::Server]
 }
@@ -65,7 +70,8 @@ pub(crate) fn smallest(setup: Setup) -> DeploymentBuilder {
 fn start(setup: Setup, needs_expiry: bool) -> Deployment {
     let clock = Clock::new();
     let servers = smallest(setup).clock(clock.clone()).start();
-    if !needs_expiry {
+    // To the library, a clock that stands still has stepped, which costs a server its vote.
+    if !needs_expiry && setup != QUORUM {
         clock.freeze();
     }
     servers

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use tenure::inspect::Inspection;
-use tenure_testkit::{Deployment, PATIENCE, Proxy, Server, eventually};
+use tenure_testkit::{Deployment, PATIENCE, Proxy, Server, Setup, eventually};
 
 use crate::program::Program;
 use crate::{OwnClient, Trouble, installed};
@@ -22,6 +22,9 @@ pub(super) struct Scene<'a> {
 impl<'a> Scene<'a> {
     pub(super) fn new(client: OwnClient, servers: &'a Deployment) -> Result<Self, Trouble> {
         let inspector = tenure::blocking::Client::connect(&servers.url())?;
+        if matches!(servers.setup(), Setup::Quorum(_)) {
+            inspector.open_new(LONG_TTL)?;
+        }
         Ok(Self { client, servers, inspector })
     }
 
@@ -30,19 +33,20 @@ impl<'a> Scene<'a> {
         self.start_at(&self.url(), ttl)
     }
 
-    /// The same with a proxy before the primary of this key.
-    pub(super) fn start_behind_proxy(&self, key: &str) -> Result<(Proxy, Program), Trouble> {
+    /// The same with a proxy before the primary of this key, or before each server of a quorum.
+    pub(super) fn start_behind_proxies(&self, key: &str) -> Result<(Vec<Proxy>, Program), Trouble> {
+        if matches!(self.servers.setup(), Setup::Server | Setup::Quorum(_)) {
+            let proxies: Vec<_> = self.servers.servers().iter().map(Proxy::to).collect();
+            let urls: Vec<_> = proxies.iter().map(Proxy::url).collect();
+            return Ok((proxies, self.start_at(&urls.join(","), LONG_TTL)?));
+        }
         let primary = self.primary_of(key);
         let proxy = Proxy::to(primary);
-        if self.url() == primary.url() {
-            let program = self.start_at(&proxy.url(), LONG_TTL)?;
-            return Ok((proxy, program));
-        }
         // The client learns the primary's own address, and would go around the proxy.
         let port = primary.port().ok_or("no port")?;
         let mut program = self.start(LONG_TTL)?;
         program.expect(&format!("detour 127.0.0.1:{port} 127.0.0.1:{}", proxy.port()), "set")?;
-        Ok((proxy, program))
+        Ok((vec![proxy], program))
     }
 
     fn start_at(&self, url: &str, ttl: Duration) -> Result<Program, Trouble> {
@@ -86,6 +90,10 @@ impl<'a> Scene<'a> {
     }
 
     pub(super) fn wait_until_free(&self, key: &str) {
+        if matches!(self.servers.setup(), Setup::Quorum(_)) {
+            // An inspection overlooks a key at a minority.
+            return self.servers.wait_until_none_has(key);
+        }
         let is_free = |lock: &Inspection| lock.held.is_none() && lock.waiters.is_empty();
         self.wait_until(key, "nobody holds the lock or waits for it", is_free);
     }
