@@ -172,7 +172,10 @@ impl BenchRow {
 
     /// Whether it has our Go client.
     pub(super) fn is_for_go(self) -> bool {
-        self.is_far() || self.is_sale() || matches!(self, Self::CycleApart | Self::Leases)
+        self.is_far()
+            || self.is_sale()
+            || matches!(self, Self::CycleApart | Self::Leases)
+            || matches!(self, Self::FiveServers | Self::FiveServersPairs)
     }
 
     /// Whether it has our Node.js package.

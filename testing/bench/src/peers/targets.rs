@@ -141,12 +141,14 @@ const PYTHON_TARGETS: [(&str, BenchRow, Measure, Target); 6] = [
 
 const PYTHON_LIBRARIES: &[&str] = &[REDIS_PY, REDIS_PY_ASYNCIO, "python-redis-lock"];
 
-const GO_TARGETS: [(&str, BenchRow, Measure, Target); 12] = [
+const GO_TARGETS: [(&str, BenchRow, Measure, Target); 14] = [
     (TENURE_GO, BenchRow::HotKeyFar, WAIT_P99, Target::AheadOf(GO_LIBRARIES)),
     (TENURE_GO, BenchRow::HotKeyFar, HOLDS, Target::RatioAtLeast(1.05, REDSYNC)),
     (TENURE_GO, BenchRow::CycleFar, CYCLE, Target::RatioAtMost(1.1, REDSYNC)),
     (TENURE_GO, BenchRow::PairsFar, PAIRS, Target::RatioAtLeast(3.0, REDSYNC)),
     (TENURE_GO, BenchRow::PairsFar, PAIRS, Target::RatioAtLeast(0.9, RUEIDISLOCK)),
+    (TENURE_GO, BenchRow::FiveServers, CYCLE, Target::RatioAtMost(1.2, REDSYNC)),
+    (TENURE_GO, BenchRow::FiveServersPairs, PAIRS, Target::RatioAtLeast(1.0, REDSYNC)),
     (TENURE_GO, BenchRow::Leases, COMMANDS, Target::AtMost(200.0)),
     (TENURE_GO, BenchRow::Sale, HOLDS, Target::RatioAtLeast(0.95, GO_REDIS)),
     (TENURE_GO, BenchRow::Sale, UNKNOWN, Target::Never),
