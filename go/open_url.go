@@ -56,7 +56,8 @@ var gapBeforeScheme = regexp.MustCompile(`[,\s]+([A-Za-z0-9+.-]+://)`)
 
 func parseURL(address string) (endpoint, error) {
 	malformed := fmt.Errorf("tenure: %w: the URL must be redis://USER:PASSWORD@HOST:PORT/DATABASE, rediss:// or "+
-		"unix:///PATH, with the password percent-encoded; for a cluster or sentinels, call Open", ErrInvalid)
+		"unix:///PATH, with the password percent-encoded; for a quorum, repeat the scheme for each server; "+
+		"for a cluster or sentinels, call Open", ErrInvalid)
 	parsed, err := url.Parse(address)
 	if err != nil || strings.Contains(parsed.Host, ",") || parsed.Fragment != "" {
 		return endpoint{}, malformed

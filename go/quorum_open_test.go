@@ -56,7 +56,9 @@ func TestAQuorumNeedsInfo(t *testing.T) {
 
 func TestOpenQuorumCopiesEachModel(t *testing.T) {
 	onQuorum(t, 3, func(w *quorumWorld) {
-		w.admins[1] = w.openDatabase(w.sockets[1], 5)
+		for i, socket := range w.sockets {
+			w.admins[i] = w.openDatabase(socket, i)
+		}
 		client, err := OpenQuorum(w.admins)
 		w.ok(err)
 		defer client.Close()
@@ -84,7 +86,7 @@ func TestABadQuorumIsRefusedWithoutItsPasswords(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		login := "redis://app:" + password + "@"
 		for rest, reason := range map[string]string{
-			"b,c":                       "the URL must be",
+			"b,c":                       "repeat the scheme",
 			login + "b,c":               "in address 2",
 			"x" + login + "b":           "in address 2",
 			login + "b?durable=perhaps": "bad value",

@@ -135,19 +135,50 @@ func TestOneOfSimultaneousTriesWins(t *testing.T) {
 	for servers := 3; servers <= 5; servers++ {
 		for state, cause := range serverStates {
 			t.Run(fmt.Sprint(servers, " with one ", state), func(t *testing.T) {
-				onQuorum(t, servers, func(w *quorumWorld) { w.splitTheVote(cause) })
+				onQuorum(t, servers, func(w *quorumWorld) {
+					took := w.splitTheVote(3, time.Millisecond, cause)
+					w.check(took < maxLimit, "the tries took %v", took)
+				})
 			})
 		}
 	}
 }
 
-// splitTheVote lets each of three clients be the first at some of the servers.
-func (w *quorumWorld) splitTheVote(atLastServer func(*network)) {
-	users := []quorumUser{w.connectedUser(), w.connectedUser(), w.connectedUser()}
-	for i, u := range users {
+func TestOneOfManyFarTriesWinsBesideAFrozenServer(t *testing.T) {
+	onQuorum(t, 3, func(w *quorumWorld) {
+		for range 5 {
+			w.key += "+"
+			w.splitTheVote(6, 100*time.Millisecond, serverStates["frozen"])
+		}
+	})
+}
+
+func TestBesideAStrayKeyTheThirdServerDecides(t *testing.T) {
+	onQuorum(t, 3, func(w *quorumWorld) {
+		w.ok(w.admin.Set(w.Context(), w.key, "theirs", time.Hour).Err())
+		for _, state := range []string{"dead", "frozen"} {
+			u := w.connectedUser()
+			serverStates[state](u.to[2])
+			err := w.refused(u.lock, ErrUnavailable)
+			w.mentions(err, w.sockets[0]+": its key belongs to")
+			w.mentions(err, w.sockets[2])
+		}
+		u := w.connectedUser()
+		u.to[2].setLatency(50 * time.Millisecond)
+		w.hold(u.lock)
+	})
+}
+
+// splitTheVote lets each client be the first at some of the servers.
+func (w *quorumWorld) splitTheVote(clients int, distance time.Duration, atLastServer func(*network)) (took time.Duration) {
+	var users []quorumUser
+	for i := range clients {
+		u := w.connectedUser()
+		users = append(users, u)
 		for server, n := range u.to {
-			if server%len(users) != i {
-				n.set(heldUpFor(time.Millisecond))
+			if server%3 != i%3 {
+				n.set(heldUpFor(distance / 2))
+				n.setLatency(distance / 2)
 			}
 		}
 		atLastServer(u.to[len(u.to)-1])
@@ -164,5 +195,6 @@ func (w *quorumWorld) splitTheVote(atLastServer func(*network)) {
 			w.fails(err, ErrBusy)
 		}
 	}
-	w.check(winners == 1 && time.Since(began) < maxLimit, "%d have won, after %v", winners, time.Since(began))
+	w.check(winners == 1, "%d have won", winners)
+	return time.Since(began)
 }

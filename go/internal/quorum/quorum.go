@@ -33,16 +33,16 @@ type Quorum struct {
 	answers atomic.Uint64
 
 	// releases are the first requests of releases and undos at servers that work.
-	releases   task.Group
-	closing    context.Context
-	beginClose context.CancelFunc
-	isClosed   atomic.Bool
+	releases             task.Group
+	closing, closed      context.Context
+	beginClose, endClose context.CancelFunc
 }
 
 // New connects to nothing before the first request.
 func New(configs []ServerConfig) *Quorum {
 	q := &Quorum{needed: vote.Needed(len(configs))}
 	q.closing, q.beginClose = context.WithCancel(context.Background())
+	q.closed, q.endClose = context.WithCancel(context.Background())
 	for _, config := range configs {
 		s := &server{address: config.Addrs[0], database: config.Database, isDurable: config.IsDurable}
 		config.Admit = func(runID string) error { return q.admit(s, runID) }
@@ -111,7 +111,7 @@ func (q *Quorum) Close() {
 	case <-released:
 	case <-time.After(longestTrip):
 	}
-	q.isClosed.Store(true)
+	q.endClose()
 	for _, s := range q.servers {
 		s.Close()
 	}

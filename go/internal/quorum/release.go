@@ -35,7 +35,9 @@ func (c *claim) release(request wire.Release, done callback) {
 		select {
 		case <-freed:
 			done(transport.Result{Answer: wire.Answer{Kind: wire.Free}}, nil)
-		case <-time.After(longestTrip):
+		case <-c.closed.Done():
+			done(transport.Result{}, transport.ErrLeft)
+		case <-time.After(transport.MaxLimit):
 			done(transport.Result{}, errors.New("a majority of the servers has yet to answer the release"))
 		}
 	}()
@@ -97,7 +99,7 @@ func (c *claim) clear(server int, pause time.Duration, done func(reply)) {
 		done(r)
 		if err == nil || !c.mayRemain(server, err) {
 			c.recordCleared()
-		} else if !c.isClosed.Load() {
+		} else if c.closed.Err() == nil {
 			c.clearLater(server, min(max(2*pause, minReleasePause), maxReleasePause))
 		}
 	})

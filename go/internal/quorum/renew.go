@@ -81,7 +81,7 @@ func (c *claim) planCheck() {
 func (c *claim) needsCheck() bool {
 	for i, s := range c.servers {
 		if !c.placement.Counts(i) && !c.places[i].isAsked && s.works() {
-			return now() < c.expiry && !c.isClosed.Load()
+			return now() < c.expiry && c.closed.Err() == nil
 		}
 	}
 	return false

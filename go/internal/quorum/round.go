@@ -3,6 +3,7 @@ package quorum
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math"
 	"slices"
 	"time"
@@ -61,8 +62,9 @@ func (r *round) settle(ctx context.Context) bool {
 		}
 		if !r.isSplit() {
 			splitEnd = nil
-		} else if age := r.rivalsAge(); splitEnd == nil && age < longestTrip/4 {
-			splitEnd = time.After(max(now()-r.sent, minGrace, age/2))
+		} else if splitEnd == nil {
+			// Behind a key that stays, the waits grow until a slow server can decide. Behind a rival, they shrink.
+			splitEnd = time.After(max(now()-r.sent, minGrace, r.rivalsAge()/2))
 		}
 		select {
 		case answer := <-r.replies:
@@ -151,12 +153,19 @@ func (r *round) rivalsAge() time.Duration {
 	return age
 }
 
-// failure is what the caller gets. Behind keys that stay at a minority, the failed servers are the reason, since they
-// could outvote those.
-func (r *round) failure(isLasting bool) (transport.Result, error) {
-	if r.attempt.Outcome != vote.Taken && (isLasting || !r.isSplit()) {
-		return transport.Result{}, r.noMajority(r.failures)
+// undecided says why each server has given no vote.
+func (r *round) undecided() error {
+	for _, refusal := range r.refusals {
+		refusal.err = errors.New("its key belongs to " + wire.HolderOf(refusal.Holder))
+		r.failures = append(r.failures, refusal)
 	}
+	if server := slices.Index(r.votes, nil); server >= 0 && r.attempt.Outcome == vote.Pending {
+		r.failures = append(r.failures, reply{server: server, err: errors.New("no answer yet")})
+	}
+	return r.noMajority(r.failures)
+}
+
+func (r *round) busy() (transport.Result, error) {
 	r.answers.Add(1)
 	// The key that ends first, so that data at a minority does not make the lock's key bad input.
 	first := slices.MinFunc(r.refusals, func(one, other reply) int { return cmp.Compare(millisLeft(one), millisLeft(other)) })

@@ -65,7 +65,7 @@ func (q *Quorum) read(index int, result transport.Result, err error) reply {
 	if err == nil {
 		r.key, r.err = judge(result.Answer)
 	}
-	if r.err != nil && !q.isClosed.Load() && isDue(&s.nextWarning, warningInterval) {
+	if r.err != nil && q.closed.Err() == nil && isDue(&s.nextWarning, warningInterval) {
 		// A handler may block, and this goroutine delivers other answers too.
 		go s.Logger.Warn("tenure: a server of the quorum gives no vote", "server", s.address, "error", r.err)
 	}

@@ -53,7 +53,8 @@ func (s *session) acquire(ctx context.Context, request wire.Acquire, limit time.
 		s.claim.undo()
 	}
 	began := now()
-	for window := time.Duration(0); ; {
+	var window time.Duration
+	for rounds := 1; ; rounds++ {
 		r := s.beginRound(ctx, request, limit)
 		isSettled := r.settle(ctx)
 		if r.attempt.Outcome == vote.Ours {
@@ -66,22 +67,28 @@ func (s *session) acquire(ctx context.Context, request wire.Acquire, limit time.
 		if !isSettled {
 			return transport.Result{}, transport.ErrLeft
 		}
-		// An older key belongs to a holder or a dead client, since a rival would have undone its vote.
-		isLasting := r.rivalsAge() > longestTrip
-		if !r.isSplit() || isLasting || now()-began >= limit {
-			return r.failure(isLasting)
+		// An older key belongs to a holder or a dead client, since a rival would have undone its vote within a few round trips.
+		isFinal := !r.isSplit() || r.rivalsAge() > min(max(longestTrip, 4*(now()-r.sent)), limit)
+		if isFinal && r.attempt.Outcome == vote.Taken {
+			return r.busy()
+		}
+		if isFinal || now()-began >= limit && rounds >= minRounds {
+			return transport.Result{}, r.undecided()
 		}
 		s.answers.Add(1)
 		window = min(2*max(window, now()-r.sent, minGrace), limit/2)
 		select {
 		case <-time.After(rand.N(window)):
 		case <-ctx.Done():
-			return r.failure(false)
+			return r.busy()
 		case <-s.closing.Done():
 			return transport.Result{}, transport.ErrLeft
 		}
 	}
 }
+
+// minRounds lets the random pauses part far rivals, of whose rounds only a few fit into the time limit.
+const minRounds = 8
 
 // callback must not block.
 type callback = func(transport.Result, error)
