@@ -16,6 +16,8 @@ type localQueues struct {
 	// idle has the local queues that are kept without users, the oldest first.
 	idle     list.List
 	isClosed bool
+	// usages is by key. Only a quorum needs it.
+	usages map[string]*usage
 }
 
 // maxIdleQueues bounds the memory when callers time out at ever new keys. A lock that is worth its local queue
