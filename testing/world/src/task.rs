@@ -182,3 +182,14 @@ impl Wake for Relay {
         }
     }
 }
+
+/// Awaits a future, or drops it at this point; see [`drop_at`].
+pub(crate) async fn unless_dropped<F: Future>(
+    point: Option<usize>,
+    future: F,
+) -> Option<F::Output> {
+    match point {
+        Some(point) => drop_at(point, future).await,
+        None => Some(future.await),
+    }
+}

@@ -4,8 +4,7 @@ use std::{cell::RefCell, rc::Rc, time::Duration};
 
 use super::{
     claims::Claims,
-    plan::{PlannedFault, PlannedFaultKind},
-    program::key_name,
+    plan::{PlannedFault, PlannedFaultKind, key_name},
 };
 use crate::{Client, Server, now, sleep, time::nanos};
 

@@ -10,8 +10,7 @@ use super::{
     ledger::GUARDED_DATA,
     leftovers::{is_empty_group, left_at},
     maintenance::Maintenance,
-    plan::{HoldEnd, Plan, PlannedFaultKind},
-    program::key_name,
+    plan::{HoldEnd, Plan, PlannedFaultKind, key_name},
     stage::Stage,
 };
 use crate::Server;

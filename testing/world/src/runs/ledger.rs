@@ -2,7 +2,7 @@
 //!
 //! A holder's calls run beside its hold, so they also race its release and the end of its client.
 
-use std::{cell::RefCell, collections::BTreeSet, rc::Rc, time::Duration};
+use std::{cell::RefCell, collections::BTreeSet, time::Duration};
 
 use tenure::{
     data::{Data, cmd},
@@ -11,10 +11,9 @@ use tenure::{
 
 use super::{
     impairment::Impairment,
-    plan::Plan,
-    program::{ClientProgram, key_name, unless_dropped},
+    plan::{Plan, key_name},
 };
-use crate::{Instead, Server, Setup, World, random::Draw, sleep};
+use crate::{Instead, Server, Setup, World, random::Draw, task::unless_dropped};
 
 pub(super) const GUARDED_DATA: &str = "guarded data";
 
@@ -48,7 +47,7 @@ pub(super) fn lose_replies(world: &World, plan: &Plan) {
 
 /// What the holders of a run know about their commits.
 pub(super) struct Ledgers {
-    seed: u64,
+    pub(super) seed: u64,
     /// No fault of the plan can lose a grant or a confirmed commit.
     are_durable: bool,
     may_lack_permission: bool,
@@ -80,23 +79,8 @@ impl Ledgers {
         }
     }
 
-    /// Reads and commits until the hold is over. It goes on after errors, as a careless user would.
-    pub(super) async fn keep(self: Rc<Self>, program: ClientProgram, claim: usize) {
-        let key = program.claims.borrow().all[claim].key;
-        let data = program.claims.borrow().all[claim].lease.data();
-        let mut draw = Draw::new(self.seed.rotate_left(16) ^ claim as u64);
-        while !program.claims.borrow().all[claim].is_over {
-            let dropped_at = draw.chance(5).then(|| draw.below(4));
-            match self.append(&data, key, dropped_at).await {
-                Ok(words) => program.log(|| words),
-                Err(words) => program.claims.borrow_mut().notice(GUARDED_DATA, words),
-            }
-            sleep(Duration::from_millis(1 + draw.spread(600))).await;
-        }
-    }
-
     /// Returns a line for the story, or a breach.
-    async fn append(
+    pub(super) async fn append(
         &self,
         data: &Data,
         key: usize,

@@ -9,8 +9,7 @@ use super::{
     claims::Claims,
     leftovers::{is_empty_group, left_at},
     maintenance::{Maintenance, Procedure, Standby, Step},
-    plan::Plan,
-    program::key_name,
+    plan::{Plan, key_name},
     recovery::Examination,
 };
 use crate::{

@@ -553,3 +553,8 @@ pub(super) fn fault(
     };
     PlannedFault { at_ms: draw.spread(8_000), kind }
 }
+
+/// The name of a key.
+pub(super) fn key_name(key: usize) -> String {
+    format!("job{key}")
+}

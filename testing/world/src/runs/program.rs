@@ -11,11 +11,11 @@ use tokio::task::JoinSet;
 
 use super::{
     claims::{Claim, Claims, Detached},
-    ledger::Ledgers,
+    ledger::{GUARDED_DATA, Ledgers},
     meeting::Meeting,
-    plan::{ClientPlan, Handle, HoldEnd, Plan, PlannedHold},
+    plan::{ClientPlan, Handle, HoldEnd, Plan, PlannedHold, key_name},
 };
-use crate::{drop_at, story::Story, time::nanos, timeout};
+use crate::{random::Draw, story::Story, task::unless_dropped, time::nanos, timeout};
 
 /// The name of the period of every job.
 const PERIOD: &str = "today";
@@ -31,11 +31,6 @@ pub(super) struct ClientProgram {
     pub(super) has_quorum: bool,
     pub(super) claims: Rc<RefCell<Claims>>,
     pub(super) ledgers: Option<Rc<Ledgers>>,
-}
-
-/// The name of a key.
-pub(super) fn key_name(key: usize) -> String {
-    format!("job{key}")
 }
 
 /// Whether the user lacks a permission. That ends even an unlimited wait (promise 5.5).
@@ -317,7 +312,11 @@ impl ClientProgram {
             && share.is_none()
             && !claims.all.iter().any(|it| it.key == key && it.lease.token() == claim.lease.token())
         {
-            tokio::task::spawn_local(Rc::clone(ledgers).keep(self.clone(), claims.all.len()));
+            tokio::task::spawn_local(keep_ledger(
+                Rc::clone(ledgers),
+                self.clone(),
+                claims.all.len(),
+            ));
         }
         claims.all.push(claim);
         claims.all.len() - 1
@@ -355,13 +354,17 @@ fn terms(share: Option<Share>) -> String {
     }
 }
 
-/// Awaits a future, or drops it at this point; see [`drop_at`].
-pub(super) async fn unless_dropped<F: Future>(
-    point: Option<usize>,
-    future: F,
-) -> Option<F::Output> {
-    match point {
-        Some(point) => drop_at(point, future).await,
-        None => Some(future.await),
+/// Reads and commits until the hold is over. It goes on after errors, as a careless user would.
+async fn keep_ledger(ledgers: Rc<Ledgers>, program: ClientProgram, claim: usize) {
+    let key = program.claims.borrow().all[claim].key;
+    let data = program.claims.borrow().all[claim].lease.data();
+    let mut draw = Draw::new(ledgers.seed.rotate_left(16) ^ claim as u64);
+    while !program.claims.borrow().all[claim].is_over {
+        let dropped_at = draw.chance(5).then(|| draw.below(4));
+        match ledgers.append(&data, key, dropped_at).await {
+            Ok(words) => program.log(|| words),
+            Err(words) => program.claims.borrow_mut().notice(GUARDED_DATA, words),
+        }
+        program.sleep(1 + draw.spread(600)).await;
     }
 }

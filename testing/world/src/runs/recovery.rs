@@ -11,7 +11,8 @@ use super::{
     breach::{Breach, PATIENCE},
     maintenance::Standby,
     operated::LONG_TTL_MS,
-    program::{is_denial, key_name},
+    plan::key_name,
+    program::is_denial,
 };
 use crate::{Client, Deployment, Setup, Task, now, sleep, timeout};
 

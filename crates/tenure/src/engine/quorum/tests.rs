@@ -29,7 +29,7 @@ fn the_rules_pass_the_cases_that_both_clients_share() {
             client.now = client.now + Duration::from_nanos(1);
             match step.split(' ').collect::<Vec<_>>().as_slice() {
                 ["expect", subject @ ..] => {
-                    assert_eq!(client.conclude(subject), expected, "{name}: {step}")
+                    assert_eq!(client.conclude(subject), expected, "{name}: {step}");
                 }
                 step => client.take(step),
             }

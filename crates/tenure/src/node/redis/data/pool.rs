@@ -131,7 +131,7 @@ impl DataPool {
     /// The login outlasts its caller, or callers with short timeouts would never get a connection.
     async fn run_connection(self: Rc<Self>) {
         let generation = self.generation.get();
-        let opened = self.unless_aborted(self.open()).await.flatten();
+        let opened = self.unless_aborted(Box::pin(self.open())).await.flatten();
         self.is_opening.set(false);
         if let Some(mut connection) = opened {
             self.open_count.update(|count| count + 1);
