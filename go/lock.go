@@ -26,6 +26,7 @@ type Options struct {
 	// then stays for up to the TTL, so that the work has time to stop.
 	MaxHold time.Duration
 	// Label is what others see as the holder, in at most 64 bytes. The default is host/pid.
+	// On a quorum, give each client a different one, since clients recognize their rivals by it.
 	Label string
 	// ConfirmHandOver lets a waiter ask the server once more before it gets the lock, which costs a round
 	// trip. In return, a process that freezes while it waits blocks the lock for a second, not for a TTL.
@@ -87,13 +88,14 @@ func (c *Client) uncountedLock(key string, options Options) *Lock {
 	}
 }
 
-// Acquire waits for the lock, in the order of arrival. If that order wastes the lock on callers that are
-// about to run out of time, each new one with a deadline within a minute gets a random head start. The
-// context limits the wait, and not the lease. On a quorum, the waiters of different clients have no order.
+// Acquire waits for the lock, in the order of arrival. The context limits the wait, and not the lease.
 //
 // If the context ends first, the error matches the context's error, and [ErrBusy] or
 // [ErrUnavailable]. The wait outlasts an outage of the server, unless it has no deadline and this
 // client has never reached the server. After any error, the attempt is undone.
+//
+// While many callers time out, the queue favours those with time left. On a quorum, the waiters of
+// different clients have no order.
 func (l *Lock) Acquire(ctx context.Context) (*Guard, error) { return l.acquire(ctx, true) }
 
 // TryAcquire makes one attempt. It returns [ErrBusy] if another client holds the lock or waits for it.

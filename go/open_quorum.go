@@ -17,6 +17,9 @@ import (
 // A server that is new or has restarted votes only after [Options].MaxTTL. Waiters of different clients poll, and have no
 // order. Readers, permits, guarded Redis data, Detach, Resume and Inspect return [ErrInvalid].
 //
+// A client that keeps a lock busy leaves it free for 250 ms now and then, so that rivals can get it. If simultaneous
+// attempts keep splitting the vote, the error is [ErrUnavailable].
+//
 // OpenQuorum returns [ErrInvalid] if one of several models is no client of a single server, or with [WithReplicas].
 func OpenQuorum[Model redis.UniversalClient](models []Model, more ...ClientOption) (*Client, error) {
 	if len(models) == 0 || slices.ContainsFunc(models, func(model Model) bool { return isNil(model) }) {

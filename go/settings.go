@@ -26,6 +26,8 @@ func WithMetrics(metrics *Metrics) ClientOption {
 
 // WithReplicas lets a grant, a renewal or a commit count only once this many replicas have it. With fewer,
 // acquisitions return [ErrUnavailable] and leases expire. The user needs the permission for WAIT.
+//
+// Count all replicas of a primary, or a failover can promote one that lacks the lock or a commit.
 func WithReplicas(count int) ClientOption {
 	return func(c *Client) { c.replicas = count }
 }

@@ -7,7 +7,10 @@ export interface LockOptions {
   ttl?: number | undefined;
   /** The longest wait of a call that gives no `wait` of its own. There is no limit by default. */
   wait?: number | undefined;
-  /** The lease ends after this time, even if the work never does. There is no limit by default. */
+  /**
+   * The lease ends after this time, even if the work never does. Others then wait for up to one more
+   * TTL. There is no limit by default.
+   */
   maxHold?: number | undefined;
   /** The lock stays held for this long, even if it is released earlier. */
   minHold?: number | undefined;
@@ -17,7 +20,10 @@ export interface LockOptions {
   label?: string | undefined;
   /** The lock's label `class` in metrics. Name a kind of lock, and not a key. */
   class?: string | undefined;
-  /** Whether other lock libraries use the key, and so need turns. By default, tenure finds out. */
+  /**
+   * Whether other lock libraries use the key, and so need turns. tenure cannot see them poll, so by
+   * default a busy queue gives one turn in 20 s.
+   */
   otherLibraries?: boolean | undefined;
   /** A grant that has less than this left is undone. */
   minValidity?: number | undefined;

@@ -41,7 +41,10 @@ export interface ServerOptions {
   sentinelUsername?: string | undefined;
   /** The password on the sentinels. */
   sentinelPassword?: string | undefined;
-  /** As `?replicas=N` in the address: so many replicas must have each grant and commit. */
+  /**
+   * As `?replicas=N` in the address: so many replicas must have each grant and commit. Count all
+   * replicas of a primary, or a failover can promote one that lacks them.
+   */
   replicas?: number | undefined;
   /** Certificates and keys from memory. The address must begin with `rediss`. */
   tls?: TlsOptions | undefined;

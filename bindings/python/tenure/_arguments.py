@@ -26,13 +26,15 @@ class Options(TypedDict, total=False):
 
     Attributes:
         ttl: How long others wait if the holder crashes: 10 s, and at least 0.1 s.
-        max_hold: The lease ends after this time, even if the interpreter hangs. No limit.
+        max_hold: The lease ends after this time, even if the interpreter hangs. Others then wait
+            for up to one more TTL. There is no limit by default.
         min_hold: The lock stays held for this long, even if it is released earlier.
         renew: Whether the lease is renewed in the background. It is by default.
         label: What others see as the holder, at most 64 bytes: ``host/pid``.
         class_: The lock's label ``class`` in metrics: ``default``. Name a kind of lock, not a key.
         other_libraries: Whether other lock libraries use the key, and so need turns
-            between the waiters. By default, tenure finds out.
+            between the waiters. tenure cannot see them poll, so by default a busy queue gives
+            one turn in 20 s.
         min_validity: A grant that has less than this left is undone.
         node_limit: How long each server may take to answer an attempt.
         fence_retention: How long the servers remember the last fencing token: 10 minutes.

@@ -52,6 +52,7 @@ class ClientBase(Shared):
             sentinel_username: The user on the sentinels, if they have a login of their own.
             sentinel_password: The password on the sentinels.
             replicas: As ``?replicas=N`` in the address: so many must have each grant and commit.
+                Count all replicas of a primary, or a failover can promote one that lacks them.
             **options: The defaults of its locks; see `tenure.Options`.
 
         Raises:
