@@ -289,9 +289,10 @@ impl<P: Protocol> RunLoop<P> {
         let sleep = self.context().timers.sleep_until(until);
         task::spawn(async move {
             tokio::select! {
-                () = sleep => {}
+                biased;
                 // A caller that has stopped waiting leaves no timer behind.
                 () = reply.closed() => {}
+                () = sleep => {}
             }
             _ = reply.send(());
         });

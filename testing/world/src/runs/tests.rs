@@ -147,7 +147,8 @@ fn a_failing_minority_costs_little_throughput() {
 /// Few plans depend on the order in which the engine visits a collection, so this needs many.
 #[test]
 fn a_seed_gives_the_same_run_each_time() {
-    for seed in seeds(200) {
+    // This plan drops a commit just as its pause begins. A random order shows in every other run.
+    for seed in [163_827_412; 8].into_iter().chain(seeds(200)) {
         let plan = Plan::of(seed * 7);
         let plan = plan.with_data().unwrap_or(plan);
         let one = plan.run_with_story();
