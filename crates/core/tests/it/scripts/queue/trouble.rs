@@ -89,7 +89,7 @@ fn other_data_at_the_queues_key_does_not_prevent_a_cool_down() {
 
 #[test]
 fn a_user_without_a_queue_command_can_still_release() {
-    let [_, number, waiting] = before();
+    let [_, number, _] = before();
     let given_up = |number: &Seen, queue| (Next::Nobody, [nothing(), number.clone(), queue]);
     let [lock_, number_] = served(&carol());
     for kind in ServerKind::ALL {
@@ -101,7 +101,7 @@ fn a_user_without_a_queue_command_can_still_release() {
             // The waiter's number was written, and is not used again.
             ("-publish", given_up(&number_, nothing())),
             ("resetchannels", given_up(&number_, nothing())),
-            ("-zpopmin", given_up(&number, waiting.clone())),
+            ("-zpopmin", (Next::Waiter, [lock_.clone(), number_.clone(), nothing()])),
             ("-zrange", (Next::Waiter, [lock_.clone(), number_.clone(), nothing()])),
             ("-exists", (Next::Waiter, [lock_.clone(), number_.clone(), nothing()])),
         ] {
