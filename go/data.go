@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/redis/go-redis/v9/maintnotifications"
 
 	"example.com/tenure/internal/clock"
 	"example.com/tenure/internal/transport"
@@ -145,7 +146,10 @@ func (o ownConnections) send(ctx context.Context, call *wire.GuardedCall) (any, 
 
 // closedClient never connects. Only a client can make the pipeline that collects a commit's commands.
 var closedClient = sync.OnceValue(func() *redis.Client {
-	rdb := redis.NewClient(&redis.Options{Network: "unix", Addr: "unused", Protocol: 2})
+	options := redis.Options{Network: "unix", Addr: "unused", Protocol: 2}
+	// Otherwise go-redis looks the address up in DNS.
+	options.MaintNotificationsConfig = &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
+	rdb := redis.NewClient(&options)
 	_ = rdb.Close()
 	return rdb
 })

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/redis/go-redis/v9/maintnotifications"
 	"github.com/redis/go-redis/v9/logging"
 
 	"example.com/tenure/internal/clock"
@@ -144,9 +145,15 @@ func (w *world) spreadNews() {
 	}
 }
 
+// withoutLookup keeps go-redis from looking a socket's path up in DNS. The resolver must not change bubbles.
+func withoutLookup() *maintnotifications.Config {
+	return &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
+}
+
 func (w *world) connect(options redis.UniversalOptions) redis.UniversalClient {
 	options.Dialer = w.newNetwork().dial
 	options.Protocol = 2
+	options.MaintNotificationsConfig = withoutLookup()
 	if options.MasterName != "" {
 		// Before 9.20, the failover client of go-redis leaks its connections to further sentinels.
 		options.Addrs = options.Addrs[:1]
