@@ -139,7 +139,7 @@ impl OurState {
                 let locks = |key: &str| self.usage.locks(&self.client, key, &self.options);
                 return take_turns(locks, &self.servers, rest).await;
             }
-            ["sale", key, rest @ ..] => return sell(&self.lock(key), rest).await,
+            ["sale", key, rest @ ..] => return sell(&self.lock(key), key, rest).await,
             ["block"] => block(),
             [order, key] => return self.obey_at(order, key).await,
             _ => return Err(format!("unknown order {}", words.join(" ")).into()),

@@ -31,8 +31,11 @@ impl Program {
         Self::start_at(name, command, &addresses.join(","), ttl)
     }
 
-    /// The same for servers as the program's arguments name them.
-    pub(crate) fn start_at(
+    /// The same for servers as the program's arguments name them, such as by a `redis://` address.
+    ///
+    /// # Errors
+    /// Those of the operating system.
+    pub fn start_at(
         name: &'static str,
         mut command: Command,
         servers: &str,

@@ -1,88 +1,128 @@
-//! The order `sale` in tenure's own program: more callers than a lock can serve.
+//! The order `sale` in tenure's own program: callers with a deadline, at one lock.
 
 use std::ops::Range;
 use std::thread;
 use std::time::Duration;
 
-use tenure::Lock;
+use tenure::data::cmd;
 use tenure::error::AcquireError;
+use tenure::{Lock, LockGuard};
 use tokio::task::{JoinSet, block_in_place};
-use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio::time::{Instant, sleep_until};
 
 use crate::Trouble;
 
 /// Returns the answer to a `sale`, when the last call has ended.
-pub(crate) async fn sell(lock: &Lock, words: &[&str]) -> Result<String, Trouble> {
-    let (covers_work, numbers) = match words {
-        [numbers @ .., "wait"] => (false, numbers),
-        [numbers @ .., "work"] => (true, numbers),
-        _ => return Err("a sale ends with wait or work".into()),
-    };
+pub(crate) async fn sell(lock: &Lock, key: &str, words: &[&str]) -> Result<String, Trouble> {
+    let [numbers @ .., work, amount] = words else { return Err("a sale needs work".into()) };
     let numbers: Vec<u32> = numbers.iter().map(|word| word.parse()).collect::<Result<_, _>>()?;
     let [callers, times @ ..] = <[u32; 5]>::try_from(numbers).map_err(|_| "five numbers")?;
-    let [wait, hold, warm_up, time] = times.map(|millis| Duration::from_millis(millis.into()));
-    let terms = Terms { wait, hold, covers_work };
+    let [wait, _retry, warm_up, time] = times.map(|millis| Duration::from_millis(millis.into()));
+    let work = match *work {
+        "hold" => Work::Hold(Duration::from_millis(amount.parse()?)),
+        "sell" => Work::Sell { stock: format!("{key}:stock"), orders: format!("{key}:orders") },
+        _ => return Err(format!("unknown work {work}").into()),
+    };
     let start = Instant::now();
     let measured = start + warm_up..start + warm_up + time;
-    let mut all = JoinSet::new();
+    let terms = Terms { wait, work, measured };
+    let mut tasks = JoinSet::new();
     for caller in 0..callers {
-        let first_call = start + wait * caller / callers;
-        all.spawn(call(lock.clone(), first_call, terms, measured.clone()));
+        let first_call = start + warm_up / 2 * caller / callers;
+        tasks.spawn(call(lock.clone(), first_call, terms.clone()));
     }
     let mut sum = Outcomes::default();
-    for outcomes in all.join_all().await {
+    for outcomes in tasks.join_all().await {
         sum.held += outcomes.held;
         sum.unknown += outcomes.unknown;
+        sum.timeouts += outcomes.timeouts;
+        sum.longest = sum.longest.max(outcomes.longest);
+        sum.all += outcomes.all;
     }
-    Ok(format!("outcomes {} {}", sum.held, sum.unknown))
+    let Outcomes { held, unknown, timeouts, longest, all } = sum;
+    Ok(format!("outcomes {held} {unknown} {timeouts} {} {all}", longest.as_micros()))
 }
 
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 struct Terms {
     wait: Duration,
-    hold: Duration,
-    /// Whether the limit of the wait also ends the hold.
-    covers_work: bool,
+    work: Work,
+    measured: Range<Instant>,
+}
+
+#[derive(Clone)]
+enum Work {
+    Hold(Duration),
+    Sell { stock: String, orders: String },
 }
 
 #[derive(Default)]
 struct Outcomes {
     held: u32,
     unknown: u32,
+    timeouts: u32,
+    longest: Duration,
+    all: u32,
 }
 
-async fn call(lock: Lock, first_call: Instant, terms: Terms, measured: Range<Instant>) -> Outcomes {
+async fn call(lock: Lock, first_call: Instant, terms: Terms) -> Outcomes {
+    let Terms { wait, work, measured } = terms;
     let mut outcomes = Outcomes::default();
     sleep_until(first_call).await;
     while Instant::now() < measured.end {
-        match buy(&lock, terms).await {
-            Ok(true) if measured.contains(&Instant::now()) => outcomes.held += 1,
-            Ok(_) => {}
+        let asked = Instant::now();
+        let acquired = lock.acquire_within(wait).await;
+        let answered = Instant::now();
+        if answered >= measured.start {
+            outcomes.longest = outcomes.longest.max(answered - asked);
+        }
+        match acquired {
+            Ok(guard) => match work_and_release(guard, &work).await {
+                Ok(()) => {
+                    outcomes.all += 1;
+                    outcomes.held += u32::from(measured.contains(&Instant::now()));
+                }
+                Err(_) => outcomes.unknown += 1,
+            },
+            Err(AcquireError::TimedOut { .. }) => {
+                outcomes.timeouts += u32::from(measured.contains(&answered));
+            }
             Err(_) => outcomes.unknown += 1,
         }
     }
     outcomes
 }
 
-/// Returns false if the caller's time ran out.
-async fn buy(lock: &Lock, terms: Terms) -> Result<bool, Trouble> {
-    let Terms { wait, hold, covers_work } = terms;
-    if covers_work {
-        let mut is_done = false;
-        let progress = &mut is_done;
-        let work = |_| async move {
-            sleep(hold).await;
-            *progress = true;
-        };
-        timeout(wait, lock.run(work)).await.unwrap_or(Ok(()))?;
-        return Ok(is_done);
-    }
-    let guard = match lock.acquire_within(wait).await {
-        Err(AcquireError::TimedOut { .. }) => return Ok(false),
-        acquired => acquired?,
+async fn work_and_release(guard: LockGuard, work: &Work) -> Result<(), Trouble> {
+    let worked = match work {
+        Work::Hold(time) => {
+            // A timer of tokio would add up to a millisecond.
+            block_in_place(|| thread::sleep(*time));
+            Ok(())
+        }
+        Work::Sell { stock, orders } => deduct(&guard, stock, orders).await,
     };
-    // A timer of tokio would add up to a millisecond.
-    block_in_place(|| thread::sleep(hold));
     guard.release().await?;
-    Ok(true)
+    worked
+}
+
+/// Sells one item to a new order.
+async fn deduct(guard: &LockGuard, stock: &str, orders: &str) -> Result<(), Trouble> {
+    let order_id = new_order_id()?;
+    let is_sold: bool = guard.data().read(cmd("SISMEMBER", orders).arg(&order_id)).await?;
+    if is_sold {
+        return Err("the order is not new".into());
+    }
+    let left: i64 = guard.data().read(cmd("GET", stock)).await?;
+    if left <= 0 {
+        return Err("sold out".into());
+    }
+    let writes = [cmd("SET", stock).arg(left - 1), cmd("SADD", orders).arg(order_id)];
+    Ok(guard.data().commit(writes).await?)
+}
+
+fn new_order_id() -> Result<String, Trouble> {
+    let mut bytes = [0; 16];
+    getrandom::fill(&mut bytes).map_err(|error| error.to_string())?;
+    Ok(format!("{:032x}", u128::from_le_bytes(bytes)))
 }
