@@ -3,7 +3,6 @@ package main
 
 import (
 	"bufio"
-	"context"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -22,34 +21,13 @@ type lock interface {
 	release() (bool, error)
 }
 
-// A lock for the workers of a loop, and the callers of a sale.
+// A lock for the workers of a loop.
 type inTurns struct{ lock }
 
 func (l inTurns) Acquire() error { return l.acquire() }
 
 // Callers that failed together do not retry together.
 func sleepWithJitter(mean time.Duration) { time.Sleep(rand.N(2 * mean)) }
-
-// Thousands of callers keep the lock busy at this mean interval. A shorter one only loads the server.
-const saleRetry = 200 * time.Millisecond
-
-func (l inTurns) AcquireWithin(wait time.Duration) (bool, error) {
-	for deadline := time.Now().Add(wait); time.Now().Before(deadline); sleepWithJitter(saleRetry) {
-		if held, err := l.try(); held || err != nil {
-			return held, err
-		}
-	}
-	return false, nil
-}
-
-func (l inTurns) RunUntil(ctx context.Context, work func(context.Context)) error {
-	deadline, _ := ctx.Deadline()
-	if isHeld, err := l.AcquireWithin(time.Until(deadline)); !isHeld {
-		return err
-	}
-	work(ctx)
-	return l.Release()
-}
 
 func (l inTurns) Release() error {
 	if released, err := l.release(); !released || err != nil {
@@ -77,7 +55,7 @@ func main() {
 		var err error
 		switch words[0] {
 		case "sale":
-			answer = turns.Sale(func(key string) turns.SaleLock { return inTurns{newLock(key)} }, words[1:])
+			answer, err = sell(newLock, servers, words[1:])
 		case "loop":
 			answer, err = turns.Loop(func(key string) turns.Lock { return inTurns{newLock(key)} }, servers.Addrs[0], words[1:])
 		default:

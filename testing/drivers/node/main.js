@@ -6,10 +6,8 @@ import { Redis } from "ioredis";
 import { LIBRARIES } from "./libraries.js";
 import { obey } from "./orders.js";
 import { sell } from "./sale.js";
+import { deduct } from "./shop.js";
 import { takeTurns } from "./turns.js";
-
-// The mean pause between the tries of a sale, as in the other languages.
-const SALE_RETRY = 200;
 
 const [name, servers, ttl] = process.argv.slice(2);
 const clients = servers.split(",").map((server) => new Redis(`redis://${server}`));
@@ -24,14 +22,15 @@ function keep(key, guard) {
   return "held";
 }
 
-async function acquireWithin(key, wait) {
+async function acquireWithin(key, wait, retry) {
   const deadline = performance.now() + wait;
   while (performance.now() < deadline) {
     const guard = await library.tryAcquire(key);
     if (guard !== null) {
       return guard;
     }
-    await sleep(2 * SALE_RETRY * Math.random());
+    const timeLeft = Math.max(0, Math.ceil(deadline - performance.now()));
+    await sleep(Math.min(retry * Math.random(), timeLeft));
   }
   return null;
 }
@@ -42,7 +41,16 @@ const orders = {
   extend: async ([key]) => ((await guards.get(key).extend()) ? "extended" : "refused"),
   release: async ([key]) => ((await guards.get(key).release()) ? "released" : "refused"),
   loop: (words) => takeTurns(words, (key) => () => library.acquire(key), clients[0]),
-  sale: (words) => sell(words, acquireWithin),
+
+  async sale(words) {
+    // WAIT blocks its connection, so the data has its own.
+    const data = clients[0].duplicate();
+    try {
+      return await sell(words, acquireWithin, (shop, orderId) => deduct(data, shop, orderId));
+    } finally {
+      data.disconnect();
+    }
+  },
 };
 
 await obey(orders, (error) => `failed ${error.message}`);

@@ -42,6 +42,20 @@ async function acquireWithin(key, wait) {
   }
 }
 
+async function deduct(shop, orderId, guard) {
+  if (await guard.data.read("SISMEMBER", shop.orders, orderId)) {
+    throw new Error("the order is not new");
+  }
+  const left = Number(await guard.data.read("GET", shop.stock));
+  if (left <= 0) {
+    throw new Error("sold out");
+  }
+  await guard.data.commit([
+    ["SET", shop.stock, left - 1],
+    ["SADD", shop.orders, orderId],
+  ]);
+}
+
 // A promise cannot be cancelled, so its caller only stops waiting.
 async function unlessAborted(signal, promise) {
   await Promise.race([promise, once(signal, "abort")]);
@@ -55,7 +69,7 @@ const orders = {
   fence: ([key]) => `fence ${guards.get(key)[0].fencingToken}`,
   detach: ([key]) => guards.get(key).shift().detach(),
   resume: async ([key, token]) => keep(key, await lockOf(key).resume(token)),
-  sale: (words) => sell(words, acquireWithin),
+  sale: (words) => sell(words, acquireWithin, deduct),
 
   start([key]) {
     waits.set(key, lockOf(key).acquire());

@@ -14,7 +14,7 @@ from typing import Generic, NoReturn, TypeVar
 
 import tenure
 import tenure.asyncio
-from sale import Release, Sale, Work, until
+from sale import NotSold, Sale
 from turns import Loop
 
 L = TypeVar("L", tenure.Lock, tenure.asyncio.Lock)
@@ -212,22 +212,24 @@ class AsyncioProgram(Program[tenure.asyncio.Lock, tenure.asyncio.Guard]):
                 loop = Loop(*rest)
                 return await loop.in_tasks([lock.acquire for lock in self._locks_of(loop)])
             case ["sale", *rest]:
-                return await Sale(*rest).run(self._acquire_within, self._run_within, tenure.Error)
+                return await Sale(*rest).run(self, tenure.Error)
         return self._obey_at_once(words)
 
-    async def _acquire_within(self, key: str, wait: float) -> Release | None:
+    async def acquire_for(self, sale: Sale) -> tenure.asyncio.Guard | None:
+        """Returns `None` if the lock was busy for the whole wait."""
         try:
-            guard = await self._lock(key).acquire(wait=wait)
+            return await self._lock(sale.key).acquire(wait=sale.wait)
         except tenure.Busy:
             return None
-        return guard.release
 
-    async def _run_within(self, key: str, limit: float, work: Work) -> None:
-        async def run() -> None:
-            async with self._lock(key).acquire():
-                await work()
-
-        await until(limit, run())
+    async def deduct(self, sale: Sale, guard: tenure.asyncio.Guard, order_id: str) -> None:
+        """Sells one item."""
+        if await guard.data.read("SISMEMBER", sale.orders, order_id):
+            raise NotSold("the order is not new")
+        left = int(await guard.data.read("GET", sale.stock) or 0)
+        if left <= 0:
+            raise NotSold("sold out")
+        await guard.data.commit([("SET", sale.stock, left - 1), ("SADD", sale.orders, order_id)])
 
 
 def answer_for(words: list[str], error: tenure.Error) -> str:

@@ -10,11 +10,11 @@ from redis.asyncio import Redis
 from redis.asyncio.lock import Lock
 from redis.exceptions import LockError, RedisError
 
-from sale import Release, Sale, Work, until
+from sale import NotSold, Sale
 from turns import Loop
 
-# The mean pause between the tries of a sale, in seconds, as in Rust and Go.
-SALE_RETRY = 0.2
+# As long as a commit of tenure waits.
+REPLICA_WAIT_MS = 1000
 
 
 class Program:
@@ -42,31 +42,43 @@ class Program:
             case ["loop", *rest]:
                 return await self._take_turns(Loop(*rest))
             case ["sale", *rest]:
-                return await Sale(*rest).run(self._acquire_within, self._run_within, RedisError)
+                return await Sale(*rest).run(self, RedisError)
         raise ValueError(f"unknown order {words}")
+
+    async def acquire_for(self, sale: Sale) -> Lock | None:
+        """Polls by itself, since the library's own wait has no jitter."""
+        lock = self._new_lock(sale.key)
+        deadline = time.monotonic() + sale.wait
+        while time.monotonic() < deadline:
+            if await lock.acquire(blocking=False):
+                return lock
+            await asyncio.sleep(min(random.uniform(0, sale.retry), deadline - time.monotonic()))
+        return None
+
+    async def deduct(self, sale: Sale, _lock: Lock, order_id: str) -> None:
+        """Sells one item. Each request has a connection to itself, so WAIT blocks no poller."""
+        if await self._client.sismember(sale.orders, order_id):
+            raise NotSold("the order is not new")
+        left = int(await self._client.get(sale.stock) or 0)
+        if left <= 0:
+            raise NotSold("sold out")
+        # The library's own transaction ends with EXEC, so WAIT would need another round trip.
+        writes = self._client.pipeline(transaction=False)
+        writes.execute_command("MULTI")
+        writes.set(sale.stock, left - 1)
+        writes.sadd(sale.orders, order_id)
+        writes.execute_command("EXEC")
+        if sale.replicas:
+            writes.wait(sale.replicas, REPLICA_WAIT_MS)
+        replies = await writes.execute()
+        if sale.replicas and replies[-1] < sale.replicas:
+            raise NotSold("too few replicas have the sale")
 
     def _lock(self, key: str) -> Lock:
         return self._locks.setdefault(key, self._new_lock(key))
 
     def _new_lock(self, key: str) -> Lock:
         return self._client.lock(key, timeout=self._ttl)
-
-    async def _acquire_within(self, key: str, wait: float) -> Release | None:
-        # The library's own wait has no jitter.
-        lock = self._new_lock(key)
-        deadline = time.monotonic() + wait
-        while time.monotonic() < deadline:
-            if await lock.acquire(blocking=False):
-                return lock.release
-            await asyncio.sleep(random.uniform(0, 2 * SALE_RETRY))
-        return None
-
-    async def _run_within(self, key: str, limit: float, work: Work) -> None:
-        # A cancelled request could leave the key behind, so only the work is cancelled.
-        deadline = time.monotonic() + limit
-        if release := await self._acquire_within(key, limit):
-            await until(deadline - time.monotonic(), work())
-            await release()
 
     async def _take_turns(self, loop: Loop) -> str:
         # A lock keeps its holder's token, so each worker needs its own.

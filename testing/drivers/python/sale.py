@@ -1,71 +1,97 @@
 """The order `sale`, for tasks. ../README.md describes it."""
 
 import asyncio
+import secrets
 import time
-from collections.abc import Awaitable, Callable
-from contextlib import suppress
-
-Release = Callable[[], Awaitable[object]]
-# Takes a key and a wait, and returns `None` if the lock was busy for the whole wait.
-Acquire = Callable[[str, float], Awaitable[Release | None]]
-Work = Callable[[], Awaitable[None]]
-# Takes a key, a limit for both the wait and the work, and the work. Raises nothing at the limit.
-RunWithin = Callable[[str, float, Work], Awaitable[None]]
+from collections.abc import Awaitable
+from typing import Protocol, TypeVar
 
 
-async def until(limit: float, call: Awaitable[None]) -> None:
-    """Cancels the call after this many seconds."""
-    with suppress(asyncio.TimeoutError):
-        await asyncio.wait_for(call, limit)
+class Held(Protocol):
+    """A lock that a caller holds."""
+
+    def release(self) -> Awaitable[object]: ...
+
+
+H = TypeVar("H", bound=Held)
+
+
+class NotSold(Exception):
+    """A hold has sold nothing, or too few replicas have its sale."""
+
+
+class Seller(Protocol[H]):
+    """The calls of one library."""
+
+    async def acquire_for(self, sale: "Sale") -> H | None:
+        """Returns `None` if the lock was busy for the whole wait."""
+
+    async def deduct(self, sale: "Sale", held: H, order_id: str, /) -> None:
+        """Sells one item."""
 
 
 class Sale:
     """One order `sale`, which begins when this is created."""
 
     def __init__(self, key: str, callers: str, *words: str) -> None:
-        *millis, covered = words
-        self._covers_work = covered == "work"
-        self._key = key
+        *millis, work, amount = words
+        if work not in ("hold", "sell"):
+            raise ValueError(f"unknown work {work}")
+        self.key = key
+        self.stock = f"{key}:stock"
+        self.orders = f"{key}:orders"
+        self.replicas = int(amount) if work == "sell" else 0
+        self.wait, self.retry, self._warm_up, length = (int(word) / 1000 for word in millis)
+        self._hold = int(amount) / 1000 if work == "hold" else None
         self._callers = int(callers)
-        self._wait, self._hold, warm_up, length = (int(word) / 1000 for word in millis)
-        self._measured_from = time.monotonic() + warm_up
+        self._measured_from = time.monotonic() + self._warm_up
         self._end = self._measured_from + length
         self._held = 0
         self._unknown = 0
+        self._timeouts = 0
+        self._longest = 0.0
+        self._all = 0
 
-    async def run(self, acquire: Acquire, run_within: RunWithin, failure: type[Exception]) -> str:
+    async def run(self, seller: Seller[H], failure: type[Exception]) -> str:
         """Returns the answer, when the last call has ended."""
-
-        async def buy() -> None:
-            if self._covers_work:
-                await run_within(self._key, self._wait, self._work)
-            else:
-                await self._buy(acquire)
-
-        callers = [self._call(number, buy, failure) for number in range(self._callers)]
+        callers = [self._call(number, seller, failure) for number in range(self._callers)]
         await asyncio.gather(*callers)
-        return f"outcomes {self._held} {self._unknown}"
+        longest = round(self._longest * 1_000_000)
+        return f"outcomes {self._held} {self._unknown} {self._timeouts} {longest} {self._all}"
 
-    async def _call(self, number: int, buy: Work, failure: type[Exception]) -> None:
-        await asyncio.sleep(self._wait * number / self._callers)
+    async def _call(self, number: int, seller: Seller[H], failure: type[Exception]) -> None:
+        await asyncio.sleep(self._warm_up / 2 * number / self._callers)
         while time.monotonic() < self._end:
             try:
-                await buy()
-            except failure:
+                await self._buy(seller)
+            except (failure, NotSold):
                 self._unknown += 1
 
-    async def _buy(self, acquire: Acquire) -> None:
-        release = await acquire(self._key, self._wait)
-        if release is None:
+    async def _buy(self, seller: Seller[H]) -> None:
+        held = await self._acquire(seller)
+        if held is None:
+            if self._is_measuring():
+                self._timeouts += 1
             return
-        await asyncio.sleep(self._hold)
-        await release()
-        self._count()
-
-    async def _work(self) -> None:
-        await asyncio.sleep(self._hold)
-        self._count()
-
-    def _count(self) -> None:
-        if self._measured_from <= time.monotonic() < self._end:
+        try:
+            if self._hold is None:
+                await seller.deduct(self, held, secrets.token_hex(16))
+            else:
+                await asyncio.sleep(self._hold)
+        finally:
+            await held.release()
+        self._all += 1
+        if self._is_measuring():
             self._held += 1
+
+    async def _acquire(self, seller: Seller[H]) -> H | None:
+        asked = time.monotonic()
+        try:
+            return await seller.acquire_for(self)
+        finally:
+            now = time.monotonic()
+            if now >= self._measured_from:
+                self._longest = max(self._longest, now - asked)
+
+    def _is_measuring(self) -> bool:
+        return self._measured_from <= time.monotonic() < self._end

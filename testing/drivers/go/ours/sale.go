@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"example.com/tenure"
+	"github.com/redis/go-redis/v9"
 
 	"interop/turns"
 )
@@ -20,7 +21,7 @@ type inSale struct {
 	guard *tenure.Guard
 }
 
-func (l *inSale) AcquireWithin(wait time.Duration) (isHeld bool, err error) {
+func (l *inSale) AcquireWithin(wait, _ time.Duration) (isHeld bool, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), wait)
 	defer cancel()
 	l.guard, err = l.lock.Acquire(ctx)
@@ -30,15 +31,26 @@ func (l *inSale) AcquireWithin(wait time.Duration) (isHeld bool, err error) {
 	return err == nil, err
 }
 
-func (l *inSale) RunUntil(ctx context.Context, work func(context.Context)) error {
-	err := l.lock.Run(ctx, func(ctx context.Context, _ *tenure.Guard) error {
-		work(ctx)
-		return nil
-	})
-	if errors.Is(err, tenure.ErrBusy) {
-		return nil
+func (l *inSale) Deduct(shop turns.Shop, orderID string) error {
+	ctx := l.guard.Context()
+	isSold, err := l.guard.Data().Read(ctx, "SISMEMBER", shop.Orders, orderID).Bool()
+	if err != nil {
+		return err
 	}
-	return err
+	if isSold {
+		return turns.ErrNotNew
+	}
+	left, err := l.guard.Data().Read(ctx, "GET", shop.Stock).Int()
+	if err != nil {
+		return err
+	}
+	if left <= 0 {
+		return turns.ErrSoldOut
+	}
+	return l.guard.Data().Commit(ctx, func(p redis.Pipeliner) {
+		p.Set(ctx, shop.Stock, left-1, 0)
+		p.SAdd(ctx, shop.Orders, orderID)
+	})
 }
 
 func (l *inSale) Release() error { return l.guard.Release(context.Background()) }

@@ -50,7 +50,7 @@ pub async fn connect(url: &str) -> Result<MultiplexedConnection, Failure> {
 }
 
 /// Sleeps for up to twice the mean, so that callers that failed together do not retry together.
-pub async fn sleep_with_jitter(mean: Duration) {
+async fn sleep_with_jitter(mean: Duration) {
     tokio::time::sleep(mean.mul_f64(2.0 * rand::random::<f64>())).await;
 }
 

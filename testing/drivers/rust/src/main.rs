@@ -2,6 +2,7 @@
 
 mod libraries;
 mod sale;
+mod shop;
 mod turns;
 
 use std::collections::HashMap;
@@ -19,15 +20,15 @@ async fn main() -> Result<(), Failure> {
     let [_, name, servers, ttl] = args.as_slice() else { return Err("NAME SERVERS TTL".into()) };
     let servers: Vec<String> = servers.split(',').map(|one| format!("redis://{one}")).collect();
     let library = Library::connect(name, &servers, Duration::from_millis(ttl.parse()?)).await?;
-    let counters = connect(&servers[0]).await?;
+    let data = connect(&servers[0]).await?;
     let mut locks = HashMap::new();
     for line in stdin().lines() {
         let line = line?;
         let words: Vec<&str> = line.split(' ').collect();
         let lock = locks.entry(words[1].to_owned()).or_insert_with(|| library.lock(words[1]));
         let answer = match words.as_slice() {
-            ["loop", rest @ ..] => take_turns(|key| library.lock(key), &counters, rest).await,
-            ["sale", key, rest @ ..] => sell(|| library.lock(key), rest).await,
+            ["loop", rest @ ..] => take_turns(|key| library.lock(key), &data, rest).await,
+            ["sale", key, rest @ ..] => sell(|| library.lock(key), &data, key, rest).await,
             _ => obey(lock, words[0]).await,
         };
         println!("{}", answer.unwrap_or_else(|e| format!("failed {e}").replace('\n', "; ")));

@@ -1,93 +1,125 @@
-//! More callers than a lock can serve, each of which polls until its deadline.
+//! The order `sale`: callers at one lock, each of which polls until its deadline.
 
 use std::ops::Range;
 use std::time::Duration;
 
+use redis::aio::MultiplexedConnection;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep_until, timeout_at};
+use tokio::time::{Instant, sleep_until};
 
-use crate::libraries::{Failure, Lock, sleep_with_jitter};
+use crate::libraries::{Failure, Lock};
+use crate::shop::Shop;
 use crate::turns::sleep;
 
 /// Returns the answer to a `sale`, when the last call has ended.
-pub async fn sell(lock: impl Fn() -> Lock, words: &[&str]) -> Result<String, Failure> {
-    let (covers_work, numbers) = match words {
-        [numbers @ .., "wait"] => (false, numbers),
-        [numbers @ .., "work"] => (true, numbers),
-        _ => return Err("a sale ends with wait or work".into()),
-    };
+pub async fn sell(
+    lock: impl Fn() -> Lock,
+    data: &MultiplexedConnection,
+    key: &str,
+    words: &[&str],
+) -> Result<String, Failure> {
+    let [numbers @ .., work, amount] = words else { return Err("a sale needs work".into()) };
     let numbers: Vec<u32> = numbers.iter().map(|word| word.parse()).collect::<Result<_, _>>()?;
     let [callers, times @ ..] = <[u32; 5]>::try_from(numbers).map_err(|_| "five numbers")?;
-    let [wait, hold, warm_up, time] = times.map(|millis| Duration::from_millis(millis.into()));
-    let terms = Terms { wait, hold, covers_work };
+    let [wait, retry, warm_up, time] = times.map(|millis| Duration::from_millis(millis.into()));
+    let work = match *work {
+        "hold" => Work::Hold(Duration::from_millis(amount.parse()?)),
+        "sell" => Work::Sell(Shop::new(data.clone(), key, amount.parse()?)),
+        _ => return Err(format!("unknown work {work}").into()),
+    };
     let start = Instant::now();
     let measured = start + warm_up..start + warm_up + time;
-    let mut all = JoinSet::new();
+    let terms = Terms { wait, retry, work, measured };
+    let mut tasks = JoinSet::new();
     for caller in 0..callers {
-        let first_call = start + wait * caller / callers;
-        all.spawn(call(lock(), first_call, terms, measured.clone()));
+        let first_call = start + warm_up / 2 * caller / callers;
+        tasks.spawn(call(lock(), first_call, terms.clone()));
     }
     let mut sum = Outcomes::default();
-    for outcomes in all.join_all().await {
+    for outcomes in tasks.join_all().await {
         sum.held += outcomes.held;
         sum.unknown += outcomes.unknown;
+        sum.timeouts += outcomes.timeouts;
+        sum.longest = sum.longest.max(outcomes.longest);
+        sum.all += outcomes.all;
     }
-    Ok(format!("outcomes {} {}", sum.held, sum.unknown))
+    let Outcomes { held, unknown, timeouts, longest, all } = sum;
+    Ok(format!("outcomes {held} {unknown} {timeouts} {} {all}", longest.as_micros()))
 }
 
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 struct Terms {
     wait: Duration,
-    hold: Duration,
-    /// Whether the limit of the wait also ends the hold.
-    covers_work: bool,
+    retry: Duration,
+    work: Work,
+    measured: Range<Instant>,
+}
+
+#[derive(Clone)]
+enum Work {
+    Hold(Duration),
+    Sell(Shop),
 }
 
 #[derive(Default)]
 struct Outcomes {
     held: u32,
     unknown: u32,
+    timeouts: u32,
+    longest: Duration,
+    all: u32,
 }
 
-async fn call(
-    mut lock: Lock,
-    first_call: Instant,
-    terms: Terms,
-    measured: Range<Instant>,
-) -> Outcomes {
+async fn call(mut lock: Lock, first_call: Instant, terms: Terms) -> Outcomes {
+    let Terms { wait, retry, mut work, measured } = terms;
     let mut outcomes = Outcomes::default();
     sleep_until(first_call).await;
     while Instant::now() < measured.end {
-        match buy(&mut lock, terms).await {
-            Ok(true) if measured.contains(&Instant::now()) => outcomes.held += 1,
-            Ok(_) => {}
+        let asked = Instant::now();
+        let acquired = poll(&mut lock, asked + wait, retry).await;
+        let answered = Instant::now();
+        if answered >= measured.start {
+            outcomes.longest = outcomes.longest.max(answered - asked);
+        }
+        match acquired {
+            Ok(true) => match work_and_release(&mut lock, &mut work).await {
+                Ok(()) => {
+                    outcomes.all += 1;
+                    outcomes.held += u32::from(measured.contains(&Instant::now()));
+                }
+                Err(_) => outcomes.unknown += 1,
+            },
+            Ok(false) => {
+                outcomes.timeouts += u32::from(measured.contains(&answered));
+            }
             Err(_) => outcomes.unknown += 1,
         }
     }
     outcomes
 }
 
-/// Returns false if the caller's time ran out.
-async fn buy(lock: &mut Lock, terms: Terms) -> Result<bool, Failure> {
-    let Terms { wait, hold, covers_work } = terms;
-    let deadline = Instant::now() + wait;
+/// Returns false if the lock was busy until the deadline.
+async fn poll(lock: &mut Lock, deadline: Instant, retry: Duration) -> Result<bool, Failure> {
     while !lock.try_acquire().await? {
-        sleep_with_jitter(RETRY).await;
+        let next_try = Instant::now() + retry.mul_f64(rand::random());
+        sleep_until(next_try.min(deadline)).await;
         if Instant::now() >= deadline {
             return Ok(false);
         }
     }
-    let mut is_done = true;
-    if covers_work {
-        is_done = timeout_at(deadline, tokio::time::sleep(hold)).await.is_ok();
-    } else {
-        sleep(hold);
-    }
+    Ok(true)
+}
+
+async fn work_and_release(lock: &mut Lock, work: &mut Work) -> Result<(), Failure> {
+    let worked = match work {
+        Work::Hold(time) => {
+            sleep(*time);
+            Ok(())
+        }
+        Work::Sell(shop) => shop.deduct().await,
+    };
     if !lock.release().await? {
         return Err("lost the lock".into());
     }
-    Ok(is_done)
+    worked
 }
-
-/// Thousands of callers keep the lock busy at this mean interval. A shorter one only loads the server.
-const RETRY: Duration = Duration::from_millis(200);

@@ -1,0 +1,74 @@
+package main
+
+import (
+	"errors"
+	"math/rand/v2"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"interop/turns"
+)
+
+// As long as a commit of tenure waits.
+const replicaWaitMillis = 1000
+
+func sell(newLock func(key string) lock, servers redis.UniversalOptions, words []string) (string, error) {
+	// With a pool of its own, the holder's work does not queue behind the pollers.
+	data := connect(servers)[0]
+	defer data.Close()
+	return turns.Sale(func(key string) turns.SaleLock { return inSale{inTurns{newLock(key)}, data} }, words)
+}
+
+// A lock for the callers of a sale.
+type inSale struct {
+	inTurns
+	data *redis.Client
+}
+
+func (l inSale) AcquireWithin(wait, retry time.Duration) (bool, error) {
+	deadline := time.Now().Add(wait)
+	for time.Now().Before(deadline) {
+		if held, err := l.try(); held || err != nil {
+			return held, err
+		}
+		time.Sleep(min(rand.N(retry+1), time.Until(deadline)))
+	}
+	return false, nil
+}
+
+func (l inSale) Deduct(shop turns.Shop, orderID string) error {
+	isSold, err := l.data.SIsMember(ctx, shop.Orders, orderID).Result()
+	if err != nil {
+		return err
+	}
+	if isSold {
+		return turns.ErrNotNew
+	}
+	left, err := l.data.Get(ctx, shop.Stock).Int()
+	if err != nil {
+		return err
+	}
+	if left <= 0 {
+		return turns.ErrSoldOut
+	}
+	// A TxPipeline ends with EXEC, so WAIT would need another round trip.
+	writes := l.data.Pipeline()
+	writes.Do(ctx, "MULTI")
+	writes.Do(ctx, "SET", shop.Stock, left-1)
+	writes.Do(ctx, "SADD", shop.Orders, orderID)
+	writes.Do(ctx, "EXEC")
+	if shop.Replicas == 0 {
+		_, err := writes.Exec(ctx)
+		return err
+	}
+	wait := writes.Do(ctx, "WAIT", shop.Replicas, replicaWaitMillis)
+	if _, err := writes.Exec(ctx); err != nil {
+		return err
+	}
+	confirmed, err := wait.Int()
+	if err == nil && confirmed < shop.Replicas {
+		return errors.New("too few replicas have the sale")
+	}
+	return err
+}
