@@ -27,6 +27,7 @@ pub struct Builder {
     clock: Option<Clock>,
     certificate: Option<Certificate>,
     args: Vec<OsString>,
+    variables: Vec<(&'static str, OsString)>,
 }
 
 /// What the server is started as.
@@ -55,6 +56,7 @@ impl Builder {
             clock: None,
             certificate: None,
             args: Vec::new(),
+            variables: Vec::new(),
         }
     }
 
@@ -135,6 +137,12 @@ impl Builder {
     /// Adds command-line arguments. They take precedence over those of the testkit.
     pub fn args<A: Into<OsString>>(mut self, args: impl IntoIterator<Item = A>) -> Self {
         self.args.extend(args.into_iter().map(Into::into));
+        self
+    }
+
+    /// Sets an environment variable.
+    pub fn env(mut self, name: &'static str, value: impl Into<OsString>) -> Self {
+        self.variables.push((name, value.into()));
         self
     }
 
@@ -258,7 +266,7 @@ impl Builder {
     }
 
     fn variables(&self) -> Vec<(&'static str, OsString)> {
-        self.clock.as_ref().map_or_else(Vec::new, |clock| clock.variables().into())
+        self.clock.iter().flat_map(Clock::variables).chain(self.variables.clone()).collect()
     }
 }
 
