@@ -24,9 +24,10 @@
 //! or the names of some peers writes `target/peers.json`, and compares ratios with the first file,
 //! which also has the names of the rows. With `--merge`, the figures of the rows replace those in
 //! that file, if it is of the same machine. So it also completes a run that was interrupted.
-//! Beside a library for Python, the rows `hot-key-far`, `cycle-far` and `cycle-apart` also have
-//! tenure's Python package. It is built for that, unless `TENURE_WHEEL` names an optimized wheel.
+//! Beside a library for Python, most rows also have tenure's Python package.
+//! It is built for that, unless `TENURE_WHEEL` names an optimized wheel.
 //! Likewise for the Node.js package, unless `TENURE_NODE_PACKAGE` names an optimized build.
+//! The rows of the whole sale need a C compiler named `cc`, for their simulated disks.
 //!
 //! The exit code is 0 if all targets are met, 1 if one is missed, 2 for an error, and 3 if the
 //! machine was too busy for a result.

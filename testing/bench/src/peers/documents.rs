@@ -90,7 +90,7 @@ fn filled(text: &str, part: impl Fn(&str) -> Result<String, Trouble>) -> Result<
 fn part(name: &str, record: &Record, language: Language) -> Result<String, Trouble> {
     match name {
         "machine" => return Ok(machine(record, language)),
-        "summary" => return summary(record, language),
+        "summary" => return Ok(summary(record, language)),
         "price" => return Ok(price(record, language)),
         "instructions" => return Ok(recorded_counts()?.table(language)),
         _ => {}

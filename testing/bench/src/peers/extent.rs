@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::row::BenchRow;
+use super::row::{BenchRow, Demand};
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Extent {
@@ -32,12 +32,11 @@ impl Extent {
             BenchRow::CycleFar => (7, 100),
             BenchRow::CycleApart | BenchRow::FiveServers => (7, 100),
             BenchRow::HotKeyFar | BenchRow::HotKey => (3, 1_000),
+            BenchRow::Sale(Demand::Workers, _) => (5, 1_500),
             // Each round first takes seconds to build up the overload.
-            BenchRow::Sale | BenchRow::SaleFar | BenchRow::SaleMixed | BenchRow::SaleLimit => {
-                (3, 3_000)
-            }
+            BenchRow::Sale(Demand::Crowd, _) => (3, 3_000),
             // Few holds happen, and clients pause for seconds.
-            BenchRow::SaleSlow => (3, 6_000),
+            BenchRow::SlowServer => (3, 6_000),
             // A whole TTL, in which every lease is renewed several times.
             BenchRow::Leases => (3, 6_000),
             BenchRow::Burst => (3, 0),
@@ -67,8 +66,8 @@ impl Extent {
             BenchRow::CycleFar | BenchRow::CycleApart | BenchRow::FiveServers => (9, 100),
             BenchRow::HotKeyFar | BenchRow::HotKey => (1, 1_000),
             BenchRow::Semaphore | BenchRow::ReadWrite => (1, 1_000),
-            BenchRow::Sale | BenchRow::SaleSlow | BenchRow::Cluster => (1, 2_000),
-            BenchRow::SaleFar | BenchRow::SaleMixed | BenchRow::SaleLimit => (1, 2_000),
+            BenchRow::Sale(..) => (1, 1_500),
+            BenchRow::SlowServer | BenchRow::Cluster => (1, 2_000),
             BenchRow::Readers => (1, 4_000),
             BenchRow::Leases => (1, 3_000),
             BenchRow::Burst | BenchRow::Crash => (1, 0),

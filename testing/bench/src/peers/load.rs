@@ -5,7 +5,6 @@ use std::time::Duration;
 use tenure_system::{Hold, Program, new_key};
 
 use super::row::{BenchRow, HOLD_MS};
-use super::sale;
 use crate::Trouble;
 
 #[derive(Clone, Copy, Debug)]
@@ -28,8 +27,6 @@ impl Load {
             BenchRow::HotKeyFar | BenchRow::HotKey => Self::at_one_lock(16),
             BenchRow::Semaphore | BenchRow::ReadWrite => Self::at_one_lock(50),
             BenchRow::Burst => Self::at_one_lock(100),
-            // Only for the warm-up, in which each process needs a worker.
-            _ if row.is_sale() => Self::with_own_locks(sale::callers(row).len()),
             _ => Self::with_own_locks(1),
         }
     }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use tenure_system::{End, Hold, Program, hand_over, longest_gap, new_key};
 use tenure_testkit::{Monitor, Rng, Server};
 
+use super::callers::Callers;
 use super::extent::Extent;
 use super::load::{Load, order_to_share};
 use super::readers;
@@ -60,9 +61,12 @@ struct Entrant {
 impl Entrant {
     /// Starts the programs and warms them up.
     fn start(row: BenchRow, side: Side, stage: &Stage, extent: Extent) -> Result<Self, Trouble> {
+        let time = if side.has_jit() { extent.jit_warm_up } else { extent.warm_up };
+        if let Some(callers) = Callers::of(row) {
+            return Self::start_callers(callers, side, stage, time);
+        }
         let count = match row {
             BenchRow::HotKeyFar | BenchRow::HotKey => HOT_PROCESSES,
-            _ if row.is_sale() => sale::callers(row).len(),
             BenchRow::Semaphore | BenchRow::ReadWrite => HOT_PROCESSES,
             // Its client is in this process.
             BenchRow::Readers => 0,
@@ -79,12 +83,26 @@ impl Entrant {
         // The circuit breaker of go-zero opens if a new client begins with many workers at once.
         let one_each = Load::with_own_locks(entrant.programs.len());
         entrant.turn(one_each, SLOW_START)?;
-        let time = if side.has_jit() { extent.jit_warm_up } else { extent.warm_up };
         // With a lock each, workers open their connections without a wait for the last poller. But
         // a compiler must also see the code that waits.
         let mut load = Load::of(row);
         load.is_shared &= side.has_jit();
         entrant.turn(load, time)?;
+        entrant.settle();
+        Ok(entrant)
+    }
+
+    fn start_callers(
+        callers: Callers,
+        side: Side,
+        stage: &Stage,
+        warm_up: Duration,
+    ) -> Result<Self, Trouble> {
+        let port = stage.network.as_ref().ok_or("no proxy")?.port();
+        let ttl = if callers.replicas() > 0 { FAILOVER_TTL } else { TTL };
+        let mut programs = side.start_many(callers.processes, port, callers.replicas(), ttl)?;
+        sale::warm_up(callers, &mut programs, stage.only()?, warm_up)?;
+        let entrant = Self { side, programs };
         entrant.settle();
         Ok(entrant)
     }
@@ -96,6 +114,7 @@ impl Entrant {
 
     /// Returns the figures of one round, in the order of the row's measures.
     fn go(&mut self, row: BenchRow, stage: &Stage, extent: Extent) -> Result<Vec<f64>, Trouble> {
+        let callers = Callers::of(row).ok_or("no callers");
         match row {
             BenchRow::PairsFar
             | BenchRow::Pairs
@@ -110,10 +129,10 @@ impl Entrant {
             BenchRow::Burst => self.burst(),
             BenchRow::HotKeyFar | BenchRow::HotKey => self.hot_key(row, stage, extent),
             BenchRow::Semaphore | BenchRow::ReadWrite => self.shares(row, stage, extent),
-            BenchRow::Sale | BenchRow::SaleFar | BenchRow::SaleMixed | BenchRow::SaleLimit => {
-                sale::measure(row, &mut self.programs, stage.only()?, extent.time)
+            BenchRow::Sale(..) => sale::measure(callers?, &mut self.programs, stage, extent.time),
+            BenchRow::SlowServer => {
+                sale::measure_slowed(callers?, &mut self.programs, stage, extent.time)
             }
-            BenchRow::SaleSlow => sale::measure_slowed(&mut self.programs, stage, extent.time),
             BenchRow::Readers => readers::measure(stage.only()?, extent),
             BenchRow::Leases => self.leases(stage, extent),
             BenchRow::Cluster => self.cluster(stage, extent),
@@ -297,6 +316,9 @@ const JIT_SETTLE: Duration = Duration::from_millis(100);
 
 /// The library's default.
 const TTL: Duration = Duration::from_secs(10);
+
+/// Long enough for a lease to outlast a failover, as the manual advises with replicas.
+const FAILOVER_TTL: Duration = Duration::from_secs(70);
 
 const LEASE_TTL: Duration = Duration::from_secs(6);
 

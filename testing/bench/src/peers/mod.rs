@@ -1,8 +1,10 @@
 //! `peers`: tenure beside other lock libraries, each in processes of its own.
 
+mod callers;
 mod chart;
 mod choice;
 mod counts;
+mod disk;
 mod documents;
 mod extent;
 pub(crate) mod instructions;
@@ -16,6 +18,7 @@ mod row;
 mod sale;
 mod side;
 mod stage;
+mod storage;
 mod summary;
 mod table;
 mod targets;

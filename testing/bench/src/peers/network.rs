@@ -30,16 +30,18 @@ use crate::Trouble;
 #[derive(Debug)]
 pub(super) struct Network {
     port: u16,
-    delays: Arc<Delays>,
+    shared: Arc<Shared>,
     /// The thread ends when this is closed.
     _lifeline: UnixStream,
 }
 
+/// What the proxy's thread shares with its owner.
 #[derive(Debug, Default)]
-struct Delays {
+struct Shared {
     /// In each direction.
     travel_ns: AtomicU64,
     script_ns: AtomicU64,
+    requests: AtomicU64,
 }
 
 impl Network {
@@ -51,16 +53,16 @@ impl Network {
         setrlimit(Resource::Nofile, descriptors)?;
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
         let port = listener.local_addr()?.port();
-        let delays = Arc::<Delays>::default();
+        let shared = Arc::<Shared>::default();
         let (ours, theirs) = UnixStream::pair()?;
-        let shared = Arc::clone(&delays);
+        let of_relay = Arc::clone(&shared);
         thread::spawn(move || {
-            let relay = Relay::new(server, shared);
+            let relay = Relay::new(server, of_relay);
             if let Err(trouble) = relay.and_then(|relay| relay.run(&listener, &theirs)) {
                 eprintln!("bench: the delaying proxy failed: {trouble}");
             }
         });
-        Ok(Self { port, delays, _lifeline: ours })
+        Ok(Self { port, shared, _lifeline: ours })
     }
 
     /// Finds the delay with which a `PING` takes `round_trip`. Loopback and the waking of
@@ -75,19 +77,25 @@ impl Network {
     }
 
     fn set_delay(&self, delay: Duration) -> Result<(), Trouble> {
-        self.delays.travel_ns.store(delay.as_nanos().try_into()?, Ordering::Relaxed);
+        self.shared.travel_ns.store(delay.as_nanos().try_into()?, Ordering::Relaxed);
         Ok(())
     }
 
     /// Lets the requests of all connections wait in one queue, as at a saturated server. A script
     /// takes this long there, and a plain command a seventh of it.
     pub(super) fn set_script_time(&self, time: Duration) -> Result<(), Trouble> {
-        self.delays.script_ns.store(time.as_nanos().try_into()?, Ordering::Relaxed);
+        self.shared.script_ns.store(time.as_nanos().try_into()?, Ordering::Relaxed);
         Ok(())
     }
 
     pub(super) fn port(&self) -> u16 {
         self.port
+    }
+
+    /// The clients' requests so far. Commands that arrive together, as in a pipeline, count once.
+    /// The server's statistics would include the commands within scripts.
+    pub(super) fn requests(&self) -> u64 {
+        self.shared.requests.load(Ordering::Relaxed)
     }
 
     /// The median time of a `PING`.
@@ -107,7 +115,7 @@ impl Network {
 /// The state of the proxy's thread.
 struct Relay {
     server: u16,
-    delays: Arc<Delays>,
+    shared: Arc<Shared>,
     /// When the slow server is done with the requests so far.
     busy_until: Instant,
     epoll: OwnedFd,
@@ -134,10 +142,10 @@ struct Packet {
 }
 
 impl Relay {
-    fn new(server: u16, delays: Arc<Delays>) -> Result<Self, Trouble> {
+    fn new(server: u16, shared: Arc<Shared>) -> Result<Self, Trouble> {
         Ok(Self {
             server,
-            delays,
+            shared,
             busy_until: Instant::now(),
             epoll: epoll::create(epoll::CreateFlags::CLOEXEC)?,
             timer: timerfd_create(TimerfdClockId::Monotonic, TimerfdFlags::CLOEXEC)?,
@@ -200,10 +208,11 @@ impl Relay {
         let length = direction.from.as_ref().read(buffer).unwrap_or(0);
         let bytes = buffer.get(..length).unwrap_or_default().to_vec();
         let delay = |ns: &AtomicU64| Duration::from_nanos(ns.load(Ordering::Relaxed));
-        let mut due = Instant::now() + delay(&self.delays.travel_ns);
+        let mut due = Instant::now() + delay(&self.shared.travel_ns);
         if direction.has_requests {
-            due = due.max(self.busy_until) + time_for(&bytes, delay(&self.delays.script_ns));
+            due = due.max(self.busy_until) + time_for(&bytes, delay(&self.shared.script_ns));
             self.busy_until = due;
+            self.shared.requests.fetch_add(u64::from(length > 0), Ordering::Relaxed);
         }
         let place = self.under_way.partition_point(|earlier| earlier.due <= due);
         self.under_way.insert(place, Packet { due, to: Rc::clone(&direction.to), bytes });
@@ -251,6 +260,9 @@ fn time_for(requests: &[u8], script: Duration) -> Duration {
     }
     time
 }
+
+/// As between two hosts of one data center.
+pub(super) const ROUND_TRIP: Duration = Duration::from_micros(500);
 
 const CORRECTIONS: usize = 5;
 const PINGS: usize = 101;

@@ -68,13 +68,14 @@ impl Record {
         Err(format!("the file is of {recorded}, and this is {present}; measure all rows").into())
     }
 
-    /// Takes over the rows of a later run, and keeps the others.
+    /// Takes over the rows of a later run, and keeps the others that still exist.
     pub(super) fn merge(&mut self, run: &Self) {
         if !self.date.contains(&run.date) {
             self.date = format!("{}, {}", self.date, run.date);
         }
         self.versions.extend(run.versions.clone());
         self.rows.extend(run.rows.clone());
+        self.rows.retain(|name, _| BenchRow::named(name).is_ok());
     }
 
     pub(super) fn row(&self, row: BenchRow) -> Option<&RowRecord> {
@@ -169,15 +170,13 @@ impl RowRecord {
         self.failures.contains_key(side) || self.samples.values().any(|all| all.contains_key(side))
     }
 
-    /// Whether the rounds disagree on the better side, or the sides differ by no more than the
+    /// Whether the ranges of the rounds overlap, or the sides differ by no more than the
     /// baseline differs from itself in a typical round.
     pub(super) fn is_tie(&self, measure: &Measure, side: &str, other: &str) -> bool {
         let Some(ratio) = self.ratio_to(measure, side, other) else { return false };
         let [of, to] = [side, other].map(|side| self.series(measure, side));
-        let higher = of.iter().zip(to).filter(|(of, to)| of > to).count();
-        let lower = of.iter().zip(to).filter(|(of, to)| of < to).count();
-        // A noisy host spoils a short round now and then, so one in five may disagree.
-        if higher.max(lower) < of.len() - of.len() / 5 {
+        let is_below = |low: &[f64], high: &[f64]| low.iter().all(|l| high.iter().all(|h| l < h));
+        if !is_below(of, to) && !is_below(to, of) {
             return true;
         }
         self.noise(measure).is_some_and(|noise| factor(ratio) <= noise)
@@ -278,21 +277,21 @@ mod tests {
     }
 
     #[test]
-    fn rounds_that_disagree_are_a_tie() {
+    fn ranges_that_overlap_are_a_tie() {
         let row = BenchRow::CycleFar;
         let [measure] = row.measures() else { panic!("one measure") };
         let is_tie = |rounds: &[f64]| {
             let mut figures = RowRecord::default();
-            for &ours in rounds {
-                let sides = [(BASELINE, 100.0), (CONTROL, 100.0), (TENURE, ours)];
+            for (&ours, plain) in rounds.iter().zip([90.0, 100.0, 110.0]) {
+                let sides = [(BASELINE, plain), (CONTROL, plain), (TENURE, ours)];
                 sides.iter().for_each(|(side, figure)| figures.add(row, side, &[*figure]));
             }
             figures.is_tie(measure, TENURE, BASELINE)
         };
-        assert!(!is_tie(&[80.0, 80.0, 99.0]));
-        assert!(is_tie(&[80.0, 80.0, 101.0]));
-        assert!(is_tie(&[100.0; 3]));
-        assert!(!is_tie(&[120.0, 120.0, 120.0, 120.0, 99.0]));
+        assert!(!is_tie(&[70.0, 80.0, 89.0]));
+        assert!(is_tie(&[70.0, 80.0, 90.0]));
+        assert!(is_tie(&[109.0, 120.0, 130.0]));
+        assert!(!is_tie(&[111.0, 120.0, 130.0]));
     }
 
     #[test]
@@ -304,6 +303,7 @@ mod tests {
             ..Record::default()
         };
         let mut file = record(BenchRow::Pairs, "Monday", "1");
+        file.rows.insert("unknown".to_owned(), RowRecord::default());
         let run = record(BenchRow::Readers, "Friday", "1");
         file.ensure_comparable(&run).unwrap();
         file.merge(&run);

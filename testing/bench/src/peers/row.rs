@@ -3,11 +3,14 @@
 use tenure_testkit::{ServerKind, Setup};
 
 use super::language::Bilingual;
+use super::storage::Storage;
 use crate::Trouble;
 
 /// One kind of work, for every library that can do it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum BenchRow {
+    /// The whole sale: acquire, two reads, a commit and a release, on servers that sync each write.
+    Sale(Demand, Storage),
     /// Sixteen workers in four processes at one lock, with the round trip of a network.
     HotKeyFar,
     /// One task at a free lock, with that round trip. Server and network have their own processor.
@@ -16,18 +19,10 @@ pub(super) enum BenchRow {
     PairsFar,
     /// A hundred callers arrive at one lock together and hold it once, with that round trip.
     Burst,
+    /// Sixty processes with one caller each, at a server that takes long for each request.
+    SlowServer,
     /// [`Self::HotKeyFar`] over loopback, like all rows below.
     HotKey,
-    /// Thousands of callers in four processes at one lock, most of which reach their deadlines.
-    Sale,
-    /// A smaller sale whose processes have few callers each, and are far from the server.
-    SaleFar,
-    /// A sale with two large processes and many small ones.
-    SaleMixed,
-    /// A sale whose deadlines also end the work.
-    SaleLimit,
-    /// A sale with one caller in each process, at a server that takes long for each request.
-    SaleSlow,
     /// [`Self::CycleFar`] over loopback.
     CycleApart,
     /// [`Self::PairsFar`] over loopback.
@@ -54,18 +49,36 @@ pub(super) enum BenchRow {
     Cluster,
 }
 
+/// Who wants the lock of a sale.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Demand {
+    /// So few that the lock can serve all.
+    Workers,
+    /// So many that most reach their deadlines.
+    Crowd,
+}
+
+pub(super) const SALE_FAST: BenchRow = BenchRow::Sale(Demand::Workers, Storage::FastDisk);
+pub(super) const SALE_SLOW_DISK: BenchRow = BenchRow::Sale(Demand::Workers, Storage::SlowDisk);
+pub(super) const SALE_REPLICAS: BenchRow = BenchRow::Sale(Demand::Workers, Storage::Replicas);
+pub(super) const CROWD_FAST: BenchRow = BenchRow::Sale(Demand::Crowd, Storage::FastDisk);
+pub(super) const CROWD_SLOW_DISK: BenchRow = BenchRow::Sale(Demand::Crowd, Storage::SlowDisk);
+const CROWD_REPLICAS: BenchRow = BenchRow::Sale(Demand::Crowd, Storage::Replicas);
+
 impl BenchRow {
-    pub(super) const ALL: [Self; 22] = [
+    pub(super) const ALL: [Self; 24] = [
+        SALE_FAST,
+        SALE_SLOW_DISK,
+        SALE_REPLICAS,
+        CROWD_FAST,
+        CROWD_SLOW_DISK,
+        CROWD_REPLICAS,
         Self::HotKeyFar,
         Self::CycleFar,
         Self::PairsFar,
         Self::Burst,
+        Self::SlowServer,
         Self::HotKey,
-        Self::Sale,
-        Self::SaleFar,
-        Self::SaleMixed,
-        Self::SaleLimit,
-        Self::SaleSlow,
         Self::CycleApart,
         Self::Pairs,
         Self::PairsRedis88,
@@ -89,16 +102,18 @@ impl BenchRow {
     /// Its name in the file of figures, in documents, and of its charts.
     pub(super) fn name(self) -> &'static str {
         match self {
+            SALE_FAST => "sale-fast",
+            SALE_SLOW_DISK => "sale-slow-disk",
+            SALE_REPLICAS => "sale-replicas",
+            CROWD_FAST => "crowd-fast",
+            CROWD_SLOW_DISK => "crowd-slow-disk",
+            CROWD_REPLICAS => "crowd-replicas",
             Self::HotKeyFar => "hot-key-far",
             Self::CycleFar => "cycle-far",
             Self::PairsFar => "pairs-far",
             Self::Burst => "burst",
+            Self::SlowServer => "slow-server",
             Self::HotKey => "hot-key",
-            Self::Sale => "sale",
-            Self::SaleFar => "sale-far",
-            Self::SaleMixed => "sale-mixed",
-            Self::SaleLimit => "sale-limit",
-            Self::SaleSlow => "sale-slow",
             Self::CycleApart => "cycle-apart",
             Self::Pairs => "pairs",
             Self::PairsRedis88 => "pairs-redis-8.8",
@@ -124,9 +139,8 @@ impl BenchRow {
             Self::CycleFar | Self::CycleApart | Self::FiveServers => &[CYCLE],
             Self::HotKeyFar | Self::HotKey => &HOT_KEY,
             Self::Burst => &BURST,
-            Self::Sale | Self::SaleFar | Self::SaleSlow => &[HOLDS, SERVER_PER_ROUND, UNKNOWN],
-            Self::SaleMixed => &[HOLDS, SERVER_PER_ROUND, UNKNOWN, SMALL_SHARE],
-            Self::SaleLimit => &[FINISHED, SERVER_PER_ROUND, UNKNOWN],
+            Self::Sale(..) => &SALE,
+            Self::SlowServer => &[HOLDS, SERVER_PER_ROUND, UNKNOWN],
             Self::Leases => &[SERVER_LOAD, COMMANDS, LOST],
             Self::Crash => &[CRASH],
             Self::Semaphore | Self::ReadWrite => {
@@ -134,6 +148,16 @@ impl BenchRow {
             }
             Self::Readers => &READERS,
             Self::Cluster => &[PAIRS, SERVER_PER_PAIR, CYCLE, HOLDS, SERVER_LOAD, COMMANDS],
+        }
+    }
+
+    /// Whether its table has a column for one of its measures.
+    pub(super) fn has_column(self, measure: &Measure) -> bool {
+        match self {
+            Self::Sale(Demand::Workers, _) => !FAILED_CALLS.contains(measure),
+            // That is always the deadline.
+            Self::Sale(Demand::Crowd, _) => *measure != LONGEST_WAIT,
+            _ => true,
         }
     }
 
@@ -152,35 +176,37 @@ impl BenchRow {
         }
     }
 
-    pub(super) fn is_sale(self) -> bool {
-        matches!(
-            self,
-            Self::Sale | Self::SaleFar | Self::SaleMixed | Self::SaleLimit | Self::SaleSlow
-        )
+    /// Whether each of our clients stands beside the plain lock of its language, and no other.
+    pub(super) fn is_by_language(self) -> bool {
+        matches!(self, Self::Sale(..) | Self::SlowServer)
+    }
+
+    /// The packages run the library's engine, so a crowd needs only Rust and Go.
+    fn is_crowd(self) -> bool {
+        matches!(self, Self::Sale(Demand::Crowd, _))
     }
 
     /// Whether the sides reach the server with the round trip of a data center.
     pub(super) fn is_far(self) -> bool {
         matches!(self, Self::HotKeyFar | Self::CycleFar | Self::PairsFar | Self::Burst)
+            || self.is_by_language()
     }
 
     /// Whether it has our Python package.
     pub(super) fn is_for_python(self) -> bool {
-        self.is_far()
-            || matches!(self, Self::Sale | Self::SaleLimit | Self::SaleSlow | Self::CycleApart)
+        (self.is_far() && !self.is_crowd()) || self == Self::CycleApart
     }
 
     /// Whether it has our Go client.
     pub(super) fn is_for_go(self) -> bool {
         self.is_far()
-            || self.is_sale()
             || matches!(self, Self::CycleApart | Self::Leases)
             || matches!(self, Self::FiveServers | Self::FiveServersPairs)
     }
 
     /// Whether it has our Node.js package.
     pub(super) fn is_for_node(self) -> bool {
-        self.is_far() || matches!(self, Self::Sale | Self::SaleSlow)
+        self.is_far() && !self.is_crowd()
     }
 
     pub(super) fn has_chart(self) -> bool {
@@ -190,7 +216,6 @@ impl BenchRow {
     /// Whether the baseline runs twice, to show the measurement error.
     pub(super) fn has_control(self) -> bool {
         self.is_far()
-            || self.is_sale()
             || matches!(self, Self::HotKey | Self::CycleApart)
             || matches!(self, Self::Pairs | Self::PairsRedis88 | Self::PairsRedis70)
     }
@@ -200,7 +225,7 @@ impl BenchRow {
 pub(super) const NEWEST_VALKEY: ServerKind = ServerKind::Valkey91;
 
 /// A figure of each round.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Measure {
     /// In the file of figures.
     pub(super) name: &'static str,
@@ -239,17 +264,36 @@ pub(super) const CYCLE: Measure =
 pub(super) const HOLDS: Measure =
     measure("holds_per_s", Better::High, Bilingual("holds per second", "每秒持锁次数"));
 
-pub(super) const FINISHED: Measure = measure(
-    "finished_per_s",
-    Better::High,
-    Bilingual("finished holds per second", "每秒完成的持锁次数"),
+pub(super) const SALES: Measure =
+    only_in_table("sales_per_s", Better::High, Bilingual("sales per second", "每秒成交数"));
+
+pub(super) const LONGEST_WAIT: Measure =
+    only_in_table("wait_max_ms", Better::Low, Bilingual("longest wait, ms", "最长等待，ms"));
+
+const TIMEOUTS: Measure = only_in_table(
+    "timeouts_percent",
+    Better::Low,
+    Bilingual("timeouts, % of calls", "超时的调用，%"),
 );
 
-pub(super) const SMALL_SHARE: Measure = only_in_table(
-    "small_share_percent",
-    Better::High,
-    Bilingual("small clients, % of a fair share", "小客户端所得占公平份额，%"),
+pub(super) const SERVER_PER_SALE: Measure = only_in_table(
+    "server_ms",
+    Better::Low,
+    Bilingual("server CPU per sale, ms", "每笔成交的服务器 CPU，ms"),
 );
+
+const SALE: [Measure; 7] = [
+    SALES,
+    LONGEST_WAIT,
+    TIMEOUTS,
+    UNKNOWN,
+    only_in_table("fsyncs", Better::Low, Bilingual("fsyncs per sale", "每笔成交的 fsync 数")),
+    only_in_table("requests", Better::Low, Bilingual("requests per sale", "每笔成交的请求数")),
+    SERVER_PER_SALE,
+];
+
+/// A table reports these even if only one round had any.
+pub(super) const FAILED_CALLS: [Measure; 2] = [TIMEOUTS, UNKNOWN];
 
 pub(super) const WAIT_P50: Measure =
     only_in_table("wait_p50_ms", Better::Low, Bilingual("wait p50, ms", "等待 p50，ms"));
@@ -270,13 +314,13 @@ const HOT_KEY: [Measure; 7] = [
     HOLDS,
     WAIT_P50,
     WAIT_P99,
-    only_in_table("wait_max_ms", Better::Low, Bilingual("longest wait, ms", "最长等待，ms")),
+    LONGEST_WAIT,
     only_in_table("share_min_percent", Better::High, Bilingual("smallest share, %", "最小份额，%")),
     only_in_table("share_max_percent", Better::Low, Bilingual("largest share, %", "最大份额，%")),
     SERVER_PER_HOLD,
 ];
 
-pub(super) const SERVER_PER_ROUND: Measure = only_in_table(
+const SERVER_PER_ROUND: Measure = only_in_table(
     "server_s",
     Better::Low,
     Bilingual("server CPU per round, s", "每轮的服务器 CPU，s"),

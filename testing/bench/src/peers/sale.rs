@@ -1,98 +1,141 @@
-//! The sales: more callers than one lock can serve, each with a deadline.
+//! The rounds of the whole sale, and those at a slow server.
 
+use std::thread;
 use std::time::Duration;
 
 use tenure_system::{Program, new_key};
 use tenure_testkit::Server;
 
-use super::row::{BenchRow, HOLD_MS, HOT_PROCESSES};
+use super::callers::{Callers, Outcomes};
 use super::stage::Stage;
 use crate::Trouble;
 use crate::process::scheduled_time;
 
-/// The callers of each process. The lock can serve at most a quarter of them within their wait.
-pub(super) fn callers(row: BenchRow) -> Vec<u32> {
-    match row {
-        BenchRow::SaleFar => vec![4; 25],
-        BenchRow::SaleSlow => vec![1; 60],
-        BenchRow::SaleMixed => [vec![1_000; 2], vec![SMALL; 12]].concat(),
-        BenchRow::SaleLimit => vec![50; HOT_PROCESSES],
-        _ => vec![1_250; HOT_PROCESSES],
+/// Lets each program work at a lock of its own, since at a shared one some would never get to open
+/// their connections for data.
+pub(super) fn warm_up(
+    mut callers: Callers,
+    programs: &mut [Program],
+    server: &Server,
+    time: Duration,
+) -> Result<(), Trouble> {
+    callers.warm_up = time / 2;
+    // A compiler must also see the code that waits.
+    callers.per_process = callers.per_process.min(2);
+    for program in programs.chunks_mut(1) {
+        callers.start(program, &new_item(server), time / 2)?;
     }
+    Outcomes::of(programs).map(drop)
 }
 
 /// Returns the figures of one round, in the order of the row's measures.
 pub(super) fn measure(
-    row: BenchRow,
+    callers: Callers,
     programs: &mut [Program],
-    server: &Server,
+    stage: &Stage,
     time: Duration,
 ) -> Result<Vec<f64>, Trouble> {
-    let key = new_key();
-    let callers = callers(row);
-    let terms = terms(row, time);
-    let before = scheduled_time(server.pid())?;
-    for (program, count) in programs.iter_mut().zip(&callers) {
-        program.order(&format!("sale {key} {count} {terms}"))?;
+    let key = new_item(stage.only()?);
+    callers.start(programs, &key, time)?;
+    // Sales are cheaper while the callers arrive and leave, so these times are left out.
+    thread::sleep(callers.warm_up);
+    let before = Costs::so_far(stage)?;
+    thread::sleep(time);
+    let after = Costs::so_far(stage)?;
+    let outcomes = Outcomes::of(programs)?;
+    check_stock(stage.only()?, &key, outcomes.all)?;
+    if outcomes.held == 0 {
+        return Err(format!("nothing was sold: {outcomes:?}").into());
     }
-    let mut held = 0.0;
-    let mut held_by_small = 0.0;
-    let mut unknown = 0.0;
-    for (program, count) in programs.iter().zip(&callers) {
-        let (_, answer) = program.answer()?;
-        let counts = answer.strip_prefix("outcomes ").and_then(|counts| counts.split_once(' '));
-        let Some((holds, failures)) = counts else { return Err(answer.into()) };
-        let holds: f64 = holds.parse()?;
-        held += holds;
-        if *count == SMALL {
-            held_by_small += holds;
-        }
-        unknown += failures.parse::<f64>()?;
+    if after.fsyncs == before.fsyncs {
+        return Err("no fsync was counted, so the server does not use the simulated disk".into());
     }
-    let used = scheduled_time(server.pid())? - before;
-    let mut figures = vec![held / time.as_secs_f64(), used.as_secs_f64(), unknown];
-    if row == BenchRow::SaleMixed {
-        let small: u32 = callers.iter().filter(|count| **count == SMALL).sum();
-        let fair_share = f64::from(small) / f64::from(callers.iter().sum::<u32>());
-        figures.push(held_by_small / held.max(1.0) / fair_share * 100.0);
-    }
-    Ok(figures)
+    let sales = f64::from(outcomes.held);
+    let timeouts = f64::from(outcomes.timeouts);
+    let per_sale = |count: u64| u32::try_from(count).map(|count| f64::from(count) / sales);
+    Ok(vec![
+        sales / time.as_secs_f64(),
+        f64::from(outcomes.longest_us) / 1e3,
+        timeouts / (sales + timeouts) * 100.0,
+        f64::from(outcomes.unknown),
+        per_sale(after.fsyncs - before.fsyncs)?,
+        per_sale(after.requests - before.requests)?,
+        (after.cpu - before.cpu).as_secs_f64() * 1e3 / sales,
+    ])
 }
 
-/// The same for the sale at a slow server, which has its usual speed before and after it.
+/// The same at a slow server, which has its usual speed before and after the round.
 pub(super) fn measure_slowed(
+    callers: Callers,
     programs: &mut [Program],
     stage: &Stage,
     time: Duration,
 ) -> Result<Vec<f64>, Trouble> {
     let network = stage.network.as_ref().ok_or("no proxy")?;
+    let before = scheduled_time(stage.only()?.pid())?;
     network.set_script_time(SLOW_SCRIPT)?;
-    let figures = measure(BenchRow::SaleSlow, programs, stage.only()?, time);
+    let outcomes = callers.start(programs, &new_key(), time).and_then(|()| Outcomes::of(programs));
     network.set_script_time(Duration::ZERO)?;
-    figures
+    let Outcomes { held, unknown, .. } = outcomes?;
+    let used = scheduled_time(stage.only()?.pid())? - before;
+    Ok(vec![f64::from(held) / time.as_secs_f64(), used.as_secs_f64(), f64::from(unknown)])
 }
 
-/// The words of the order that all processes share.
-fn terms(row: BenchRow, time: Duration) -> String {
-    let (wait_ms, hold_ms, covers) = match row {
-        BenchRow::SaleFar => (WAIT_MS / 2, HOLD_MS, "wait"),
-        BenchRow::SaleSlow => (WAIT_MS / 2, LONG_HOLD_MS, "wait"),
-        BenchRow::SaleLimit => (WAIT_MS, LONG_HOLD_MS, "work"),
-        _ => (WAIT_MS, HOLD_MS, "wait"),
-    };
-    // The callers arrive during one wait, and after another each has reached its first deadline.
-    let warm_up_ms = 2 * wait_ms;
-    format!("{wait_ms} {hold_ms} {warm_up_ms} {} {covers}", time.as_millis())
+/// The work of the primary.
+struct Costs {
+    fsyncs: u64,
+    requests: u64,
+    cpu: Duration,
 }
+
+impl Costs {
+    fn so_far(stage: &Stage) -> Result<Self, Trouble> {
+        Ok(Self {
+            fsyncs: stage.fsyncs()?,
+            requests: stage.network.as_ref().ok_or("no proxy")?.requests(),
+            cpu: scheduled_time(stage.only()?.pid())?,
+        })
+    }
+}
+
+/// Stocks an item, and returns the key of its lock.
+fn new_item(server: &Server) -> String {
+    let key = new_key();
+    server.cmd(&["SET", &format!("{key}:stock"), &STOCK.to_string()]);
+    key
+}
+
+/// There may be more orders than reported sales, since a call that failed may have sold.
+fn check_stock(server: &Server, key: &str, reported: u32) -> Result<(), Trouble> {
+    let left = server.cmd(&["GET", &format!("{key}:stock")]);
+    let taken = STOCK - left.text().ok_or("the stock is gone")?.parse::<i64>()?;
+    let orders = server.cmd(&["SCARD", &format!("{key}:orders")]).int();
+    if taken == orders && orders >= i64::from(reported) {
+        return Ok(());
+    }
+    Err(format!("the stock fell by {taken}, with {orders} orders and {reported} sales").into())
+}
+
+/// More than any round sells.
+const STOCK: i64 = 1_000_000;
 
 /// Two scripts for each call would need more time than the server has.
 const SLOW_SCRIPT: Duration = Duration::from_millis(5);
 
-/// The callers of a small client beside large ones.
-const SMALL: u32 = 8;
+#[cfg(test)]
+mod tests {
+    use tenure_testkit::ServerKind;
 
-/// As long as a customer's request may take.
-const WAIT_MS: u32 = 1_000;
+    use super::*;
 
-/// Long enough for a deadline to fall into it.
-const LONG_HOLD_MS: u32 = 20;
+    #[test]
+    fn a_lost_update_or_a_lost_sale_fails_the_round() {
+        let server = Server::start(ServerKind::Redis70);
+        let key = new_item(&server);
+        server.cmd(&["SADD", &format!("{key}:orders"), "first"]);
+        assert!(check_stock(&server, &key, 1).is_err());
+        server.cmd(&["DECR", &format!("{key}:stock")]);
+        let passes = [0, 1, 2].map(|reported| check_stock(&server, &key, reported).is_ok());
+        assert_eq!(passes, [true, true, false]);
+    }
+}

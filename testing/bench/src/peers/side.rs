@@ -47,8 +47,8 @@ impl Side {
             Self::OnCluster => return row == BenchRow::Cluster,
             Self::Package(OwnClient::Go) => return row.is_for_go(),
             Self::Package(OwnClient::Node) => return row.is_for_node(),
-            // Nobody serves thousands of callers with a thread for each.
-            Self::Package(OwnClient::Python) if row.is_sale() => return false,
+            // Of the programs in Python, only those for asyncio obey the order `sale`.
+            Self::Package(OwnClient::Python) if row.is_by_language() => return false,
             Self::Package(_) => return row.is_for_python(),
             Self::Control(_) => return row.has_control(),
             Self::Peer(peer) => peer,
@@ -61,13 +61,12 @@ impl Side {
             BenchRow::HotKey | BenchRow::Crash => peer.is_rust(),
             BenchRow::Pairs | BenchRow::PairsRedis88 | BenchRow::PairsRedis70 => peer.is_rust(),
             BenchRow::FiveServers | BenchRow::FiveServersPairs => peer.kind == PeerKind::Quorum,
-            BenchRow::Sale => IN_A_SALE.contains(&peer.name),
-            // The packages run the library's engine, so these rows need only Rust and Go.
-            BenchRow::SaleFar | BenchRow::SaleMixed => [BASELINE, GO_REDIS].contains(&peer.name),
-            BenchRow::SaleLimit => [BASELINE, GO_REDIS, REDIS_PY_ASYNCIO].contains(&peer.name),
-            BenchRow::SaleSlow => {
-                [BASELINE, GO_REDIS, REDIS_PY_ASYNCIO, "ioredis"].contains(&peer.name)
-            }
+            BenchRow::Sale(..) | BenchRow::SlowServer => match peer.name {
+                BASELINE | GO_REDIS => true,
+                REDIS_PY_ASYNCIO => row.is_for_python(),
+                IOREDIS => row.is_for_node(),
+                _ => false,
+            },
             BenchRow::Leases => peer.renews,
             BenchRow::Semaphore | BenchRow::ReadWrite => peer.has_shares,
             BenchRow::Readers | BenchRow::Cluster => false,
@@ -94,12 +93,44 @@ impl Side {
 
     /// Starts a program, and waits until it has acquired and released a lock.
     pub(super) fn start(self, ports: &[u16], ttl: Duration) -> Result<Program, Trouble> {
-        let mut program = Program::start(self.library(), self.command()?, ports, ttl)?;
-        let key = new_key();
-        program.expect(&format!("acquire {key}"), "held")?;
-        program.expect(&format!("release {key}"), "released")?;
-        Ok(program)
+        ready(Program::start(self.library(), self.command()?, ports, ttl)?)
     }
+
+    /// The same for many programs. Ours wait for this many replicas.
+    pub(super) fn start_many(
+        self,
+        count: usize,
+        port: u16,
+        replicas: u8,
+        ttl: Duration,
+    ) -> Result<Vec<Program>, Trouble> {
+        let mut address = format!("127.0.0.1:{port}");
+        if replicas > 0 && is_ours(self.name()) {
+            address = format!("redis://{address}?replicas={replicas}");
+        }
+        let start = |_| Program::start_at(self.library(), self.command()?, &address, ttl);
+        let mut programs = Vec::new();
+        while programs.len() < count {
+            let batch = (programs.len()..count).take(STARTS_AT_ONCE).map(start);
+            for program in batch.collect::<Result<Vec<_>, _>>()? {
+                programs.push(ready(program)?);
+            }
+        }
+        Ok(programs)
+    }
+}
+
+fn ready(mut program: Program) -> Result<Program, Trouble> {
+    let key = new_key();
+    program.expect(&format!("acquire {key}"), "held")?;
+    program.expect(&format!("release {key}"), "released")?;
+    Ok(program)
+}
+
+/// The side to which a table gives the ratio of this one.
+pub(super) fn reference(row: BenchRow, side: &str) -> &'static str {
+    let pair = PLAIN_LOCKS.into_iter().find(|(ours, plain)| side == *ours || side == *plain);
+    pair.filter(|_| row.is_by_language()).map_or(BASELINE, |(_, plain)| plain)
 }
 
 /// Whether the side with this name is tenure, in any language.
@@ -110,7 +141,16 @@ pub(super) fn is_ours(side: &str) -> bool {
 /// They retry every 100 ms without jitter, and would take ten seconds for each round.
 const SLOW_IN_A_BURST: [&str; 3] = ["redislock", "rlock", REDIS_PY_ASYNCIO];
 
-const IN_A_SALE: [&str; 6] = [BASELINE, GO_REDIS, REDSYNC, REDIS_PY_ASYNCIO, "ioredis", REDLOCK];
+/// More interpreters that start together could make each other's connections time out.
+const STARTS_AT_ONCE: usize = 8;
+
+/// Our client and the plain lock in Rust, Python, Go and Node.js.
+pub(super) const PLAIN_LOCKS: [(&str, &str); 4] = [
+    (TENURE, BASELINE),
+    (TENURE_ASYNCIO, REDIS_PY_ASYNCIO),
+    (TENURE_GO, GO_REDIS),
+    (TENURE_NODE, IOREDIS),
+];
 
 pub(super) const TENURE: &str = "tenure";
 const ON_CLUSTER: &str = "tenure-cluster";
@@ -118,6 +158,7 @@ pub(super) const TENURE_PYTHON: &str = OwnClient::Python.name();
 pub(super) const TENURE_ASYNCIO: &str = OwnClient::Asyncio.name();
 pub(super) const TENURE_GO: &str = OwnClient::Go.name();
 pub(super) const TENURE_NODE: &str = OwnClient::Node.name();
+pub(super) const IOREDIS: &str = "ioredis";
 pub(super) const REDLOCK: &str = "redlock";
 pub(super) const GO_REDIS: &str = "go-redis";
 pub(super) const RUEIDISLOCK: &str = "rueidislock";
@@ -127,5 +168,5 @@ pub(super) const REDIS_PY_ASYNCIO: &str = "redis-py-asyncio";
 pub(super) const CONTROL: &str = "control";
 
 /// The lock that many projects write themselves, `SET NX PX` and a compare-and-delete script, with
-/// the client that is the fastest here. Ratios are to it.
+/// the client that is the fastest here. Most ratios are to it.
 pub(super) const BASELINE: &str = "redis-rs";

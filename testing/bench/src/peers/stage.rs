@@ -1,13 +1,14 @@
 //! The servers of a row, and the way to them.
 
-use std::time::Duration;
+use std::slice;
 
 use tenure_system::ports;
 use tenure_testkit::{Deployment, Server, Setup};
 
-use super::network::Network;
+use super::network::{Network, ROUND_TRIP};
 use super::row::BenchRow;
 use super::side::Side;
+use super::storage::SyncedServers;
 use crate::Trouble;
 use crate::placement::start_apart;
 
@@ -15,9 +16,15 @@ use crate::placement::start_apart;
 pub(super) struct Stage {
     /// `None` if the sides reach the servers directly.
     pub(super) network: Option<Network>,
-    deployment: Deployment,
+    servers: Servers,
     /// For [`Side::OnCluster`].
     cluster: Option<Deployment>,
+}
+
+#[derive(Debug)]
+enum Servers {
+    InMemory(Box<Deployment>),
+    Synced(Box<SyncedServers>),
 }
 
 impl Stage {
@@ -31,24 +38,42 @@ impl Stage {
         let start = |setup| Deployment::builder(setup).kind(row.server()).replicas(0).start();
         let stage = start_apart(!is_apart, || -> Result<Self, Trouble> {
             let cluster = (row == BenchRow::Cluster).then(|| start(Setup::Cluster));
-            let mut stage = Self { network: None, deployment: start(row.setup()), cluster };
-            if round_trip(row).is_some() {
+            let servers = match row {
+                BenchRow::Sale(_, storage) => {
+                    Servers::Synced(SyncedServers::start(storage)?.into())
+                }
+                _ => Servers::InMemory(start(row.setup()).into()),
+            };
+            let mut stage = Self { network: None, servers, cluster };
+            if row.is_far() {
                 let port = stage.only()?.port().ok_or("no port")?;
                 stage.network = Some(Network::start(port)?);
             }
             Ok(stage)
         })??;
         // From the clients' processors, since it takes time to wake another one.
-        if let Some((network, time)) = stage.network.as_ref().zip(round_trip(row)) {
-            network.adjust_to(time)?;
+        if let Some(network) = &stage.network {
+            network.adjust_to(ROUND_TRIP)?;
         }
         Ok(stage)
     }
 
+    /// Without replicas.
     pub(super) fn servers(&self, side: Side) -> &[Server] {
-        match (&self.cluster, side) {
-            (Some(cluster), Side::OnCluster) => cluster.servers(),
-            _ => self.deployment.servers(),
+        if let (Some(cluster), Side::OnCluster) = (&self.cluster, side) {
+            return cluster.servers();
+        }
+        match &self.servers {
+            Servers::InMemory(deployment) => deployment.servers(),
+            Servers::Synced(synced) => slice::from_ref(&synced.primary),
+        }
+    }
+
+    /// Those of the primary so far.
+    pub(super) fn fsyncs(&self) -> Result<u64, Trouble> {
+        match &self.servers {
+            Servers::InMemory(_) => Ok(0),
+            Servers::Synced(synced) => synced.disk.fsyncs(),
         }
     }
 
@@ -67,7 +92,7 @@ impl Stage {
 
     /// The server of a row that has one.
     pub(super) fn only(&self) -> Result<&Server, Trouble> {
-        let [server] = self.deployment.servers() else { return Err("one server expected".into()) };
+        let [server] = self.servers(Side::Tenure) else { return Err("one server expected".into()) };
         Ok(server)
     }
 }
@@ -82,17 +107,3 @@ pub(super) fn server_name(server: &Server) -> String {
         None => format!("Redis {}", field("redis_version:").unwrap_or("?")),
     }
 }
-
-/// `None` over loopback.
-fn round_trip(row: BenchRow) -> Option<Duration> {
-    if row == BenchRow::SaleFar {
-        return Some(LONG_ROUND_TRIP);
-    }
-    (row.is_far() || row == BenchRow::SaleSlow).then_some(ROUND_TRIP)
-}
-
-/// As between two regions.
-const LONG_ROUND_TRIP: Duration = Duration::from_millis(20);
-
-/// As between two hosts of one data center.
-const ROUND_TRIP: Duration = Duration::from_micros(500);

@@ -2,27 +2,29 @@
 
 use super::language::{Bilingual, Language};
 use super::record::RowRecord;
-use super::row::{BenchRow, Measure};
-use super::side::{BASELINE, CONTROL, TENURE, is_ours};
+use super::row::{BenchRow, FAILED_CALLS, Measure};
+use super::side::{BASELINE, CONTROL, TENURE, is_ours, reference};
 use crate::figures::median;
 
 /// The table of a row, with the best side first.
 pub(super) fn table(row: BenchRow, record: &RowRecord, language: Language) -> String {
     let measures = row.measures();
     let Some((first, others)) = measures.split_first() else { return String::new() };
+    let others = || others.iter().filter(|measure| row.has_column(measure));
     let has_ratio = record.ratio(first, TENURE).is_some();
     let title = |measure: &Measure| language.of(measure.title).to_owned();
     let mut heads = vec![language.of(Bilingual("library", "库")).to_owned(), title(first)];
     heads.push(language.of(Bilingual("range", "各轮范围")).to_owned());
-    heads.extend(has_ratio.then(|| format!("{}{BASELINE}", language.of(RATIO_TO))));
-    heads.extend(others.iter().map(title));
+    heads.extend(has_ratio.then(|| ratio_title(row, language)));
+    heads.extend(others().map(title));
     let mut lines = vec![line(&heads), format!("|---|{}", "---:|".repeat(heads.len() - 1))];
     for side in record.ranking(first) {
         let name = if is_ours(side) { format!("**{side}**") } else { side.to_owned() };
         let median = |measure| shown(record.median(measure, side));
         let mut cells = vec![name, median(first), range(record.series(first, side))];
-        cells.extend(ratio(record, first, side, language).filter(|_| has_ratio));
-        cells.extend(others.iter().map(median));
+        let ratio = ratio(record, first, side, reference(row, side), language);
+        cells.extend(has_ratio.then(|| ratio.unwrap_or_else(|| "–".to_owned())));
+        cells.extend(others().map(median));
         lines.push(line(&cells));
     }
     for side in record.failures.keys() {
@@ -30,27 +32,45 @@ pub(super) fn table(row: BenchRow, record: &RowRecord, language: Language) -> St
     }
     lines.push(String::new());
     lines.extend(round_trip(record, language));
+    lines.extend(failed_calls(row, record, language));
     lines.extend(failures(record, language));
     lines.extend(control(record, first, language));
     lines.join("\n").trim_end().to_owned()
 }
 
-/// The ratio of a side to the baseline, unless it is within the measurement error.
+/// The ratio of a side to another, marked as a tie if it is within the measurement error.
 pub(super) fn ratio(
     record: &RowRecord,
     measure: &Measure,
     side: &str,
+    other: &str,
     language: Language,
 ) -> Option<String> {
-    let ratio = record.ratio(measure, side)?;
-    if side != BASELINE && record.is_tie(measure, side, BASELINE) {
-        return Some(language.of(TIE).to_owned());
+    let ratio = shown(record.ratio_to(measure, side, other)?);
+    if side != other && record.is_tie(measure, side, other) {
+        return Some(tie_with(&ratio, language));
     }
-    Some(shown(ratio))
+    Some(ratio)
+}
+
+/// A tie with the measured difference, so that it hides no loss.
+pub(super) fn tie_with(difference: &str, language: Language) -> String {
+    let tie = language.of(TIE);
+    match language {
+        Language::English => format!("{tie} ({difference})"),
+        Language::Chinese => format!("{tie}（{difference}）"),
+    }
 }
 
 pub(super) const TIE: Bilingual = Bilingual("tie", "持平");
-const RATIO_TO: Bilingual = Bilingual("ratio to ", "相对 ");
+
+fn ratio_title(row: BenchRow, language: Language) -> String {
+    if row.is_by_language() {
+        let title = Bilingual("ratio to its language's plain lock", "相对同语言的简单锁");
+        return language.of(title).to_owned();
+    }
+    format!("{}{BASELINE}", language.of(Bilingual("ratio to ", "相对 ")))
+}
 
 fn line(cells: &[String]) -> String {
     format!("| {} |", cells.join(" | "))
@@ -65,6 +85,26 @@ fn round_trip(record: &RowRecord, language: Language) -> Option<String> {
         Language::English => format!("* Measured round trip: {time} µs."),
         Language::Chinese => format!("* 实测往返时间：{time} µs。"),
     })
+}
+
+/// The timeouts and unknown outcomes that no median in the table shows.
+fn failed_calls(row: BenchRow, record: &RowRecord, language: Language) -> Vec<String> {
+    let mut notes = Vec::new();
+    for measure in &FAILED_CALLS {
+        for side in record.ranking(measure) {
+            let worst = record.series(measure, side).iter().copied().fold(0.0, f64::max);
+            let is_shown = row.has_column(measure) && record.median(measure, side) > 0.0;
+            if worst == 0.0 || is_shown {
+                continue;
+            }
+            let title = language.of(measure.title);
+            notes.push(match language {
+                Language::English => format!("* The worst round of {side} ({title}): {worst}."),
+                Language::Chinese => format!("* {side} 最差的一轮（{title}）：{worst}。"),
+            });
+        }
+    }
+    notes
 }
 
 fn failures(record: &RowRecord, language: Language) -> Vec<String> {
@@ -113,7 +153,22 @@ pub(super) fn shown(figure: f64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::peers::side::TENURE_PYTHON;
+    use crate::peers::row::SALE_FAST;
+    use crate::peers::side::{GO_REDIS, TENURE_GO, TENURE_PYTHON};
+
+    #[test]
+    fn a_sale_compares_within_a_language_and_reports_a_single_unknown_outcome() {
+        let mut figures = RowRecord::default();
+        for unknown in [0.0, 1.0, 0.0] {
+            figures.add(SALE_FAST, TENURE, &[400.0]);
+            figures.add(SALE_FAST, BASELINE, &[300.0]);
+            figures.add(SALE_FAST, TENURE_GO, &[200.0, 1.0, 0.0, unknown]);
+            figures.add(SALE_FAST, GO_REDIS, &[100.0]);
+        }
+        let table = table(SALE_FAST, &figures, Language::English);
+        assert!(table.contains("| **tenure-go** | 200 | 200–200 | 2.00 |"), "{table}");
+        assert!(table.ends_with("of tenure-go (unknown outcomes): 1."), "{table}");
+    }
 
     #[test]
     fn our_sides_are_bold_and_a_small_difference_is_a_tie() {
@@ -124,7 +179,7 @@ mod tests {
         }
         let table = table(row, &figures, Language::English);
         assert!(table.contains("| **tenure-python** | 3.00 | 3.00–3.00 | 1.50 |"), "{table}");
-        assert!(table.contains("| **tenure** | 1.90 | 1.90–1.90 | tie |"), "{table}");
+        assert!(table.contains("| **tenure** | 1.90 | 1.90–1.90 | tie (0.95) |"), "{table}");
         assert!(table.ends_with("A factor up to 1.10 is a tie."), "{table}");
     }
 }

@@ -2,11 +2,11 @@
 
 use super::record::{Record, RowRecord};
 use super::row::{
-    BYTES_PER_READER, BenchRow, COMMANDS, CYCLE, FINISHED, HOLDS, LONGEST_SCRIPT, Measure, PAIRS,
-    SCRIPTS, SERVER_PER_PAIR, SERVER_PER_ROUND, SMALL_SHARE, UNKNOWN, WAIT_P99,
+    BYTES_PER_READER, BenchRow, COMMANDS, CROWD_FAST, CYCLE, HOLDS, LONGEST_SCRIPT, Measure, PAIRS,
+    SALE_FAST, SALE_SLOW_DISK, SALES, SCRIPTS, SERVER_PER_PAIR, UNKNOWN, WAIT_P99,
 };
 use super::side::{
-    BASELINE, GO_REDIS, REDIS_PY, REDIS_PY_ASYNCIO, REDLOCK, REDSYNC, RUEIDISLOCK, TENURE,
+    BASELINE, GO_REDIS, IOREDIS, REDIS_PY, REDIS_PY_ASYNCIO, REDLOCK, REDSYNC, RUEIDISLOCK, TENURE,
     TENURE_ASYNCIO, TENURE_GO, TENURE_NODE, TENURE_PYTHON,
 };
 use super::table::shown;
@@ -55,11 +55,6 @@ fn is_met(title: &str, figures: &RowRecord, ours: &str, measure: &Measure, targe
             let figure = figures.median(measure, ours);
             announce(title, figure <= most, &format!("{name} is {}, at most {most}", shown(figure)))
         }
-        Target::AtLeast(least) => {
-            let figure = figures.median(measure, ours);
-            let what = format!("{name} is {}, at least {least}", shown(figure));
-            announce(title, figure >= least, &what)
-        }
         Target::RatioAtMost(most, other) => {
             let ratio = ratio_to(other);
             let what = format!("{name} is {ratio:.3} of {other}'s, at most {most}");
@@ -89,7 +84,6 @@ enum Target {
     /// Zero in every round, since a median would hide a single bad one.
     Never,
     AtMost(f64),
-    AtLeast(f64),
     /// To the side with this name.
     RatioAtMost(f64, &'static str),
     RatioAtLeast(f64, &'static str),
@@ -97,16 +91,13 @@ enum Target {
     AheadOfAll,
 }
 
-const TARGETS: [(BenchRow, Measure, Target); 26] = [
+const TARGETS: [(BenchRow, Measure, Target); 23] = [
     (BenchRow::HotKeyFar, HOLDS, Target::AheadOfAll),
     (BenchRow::HotKeyFar, WAIT_P99, Target::AheadOfAll),
-    (BenchRow::Sale, HOLDS, Target::RatioAtLeast(0.95, BASELINE)),
-    (BenchRow::Sale, SERVER_PER_ROUND, Target::RatioAtMost(1.0, BASELINE)),
-    (BenchRow::Sale, UNKNOWN, Target::Never),
-    (BenchRow::SaleFar, HOLDS, Target::RatioAtLeast(0.9, BASELINE)),
-    (BenchRow::SaleMixed, SMALL_SHARE, Target::AtLeast(50.0)),
-    (BenchRow::SaleLimit, FINISHED, Target::RatioAtLeast(0.9, BASELINE)),
-    (BenchRow::SaleSlow, HOLDS, Target::RatioAtLeast(0.5, BASELINE)),
+    (SALE_FAST, SALES, Target::RatioAtLeast(1.2, BASELINE)),
+    (SALE_SLOW_DISK, SALES, Target::RatioAtLeast(1.0, BASELINE)),
+    (CROWD_FAST, UNKNOWN, Target::Never),
+    (BenchRow::SlowServer, HOLDS, Target::RatioAtLeast(0.5, BASELINE)),
     (BenchRow::CycleFar, CYCLE, Target::RatioAtMost(1.1, BASELINE)),
     (BenchRow::Pairs, SERVER_PER_PAIR, Target::RatioAtMost(1.4, BASELINE)),
     (BenchRow::Pairs, PAIRS, Target::RatioAtLeast(0.9, BASELINE)),
@@ -129,7 +120,9 @@ const TARGETS: [(BenchRow, Measure, Target); 26] = [
 ];
 
 /// Each API is compared with the same API of redis-py.
-const PYTHON_TARGETS: [(&str, BenchRow, Measure, Target); 6] = [
+const PYTHON_TARGETS: [(&str, BenchRow, Measure, Target); 8] = [
+    (TENURE_ASYNCIO, SALE_FAST, SALES, Target::RatioAtLeast(1.2, REDIS_PY_ASYNCIO)),
+    (TENURE_ASYNCIO, SALE_SLOW_DISK, SALES, Target::RatioAtLeast(1.0, REDIS_PY_ASYNCIO)),
     (TENURE_PYTHON, BenchRow::CycleApart, CYCLE, Target::RatioAtMost(0.8, REDIS_PY)),
     (TENURE_ASYNCIO, BenchRow::CycleApart, CYCLE, Target::RatioAtMost(0.8, REDIS_PY_ASYNCIO)),
     // Here the two round trips alone take about three quarters of redis-py's time.
@@ -141,7 +134,7 @@ const PYTHON_TARGETS: [(&str, BenchRow, Measure, Target); 6] = [
 
 const PYTHON_LIBRARIES: &[&str] = &[REDIS_PY, REDIS_PY_ASYNCIO, "python-redis-lock"];
 
-const GO_TARGETS: [(&str, BenchRow, Measure, Target); 14] = [
+const GO_TARGETS: [(&str, BenchRow, Measure, Target); 12] = [
     (TENURE_GO, BenchRow::HotKeyFar, WAIT_P99, Target::AheadOf(GO_LIBRARIES)),
     (TENURE_GO, BenchRow::HotKeyFar, HOLDS, Target::RatioAtLeast(1.05, REDSYNC)),
     (TENURE_GO, BenchRow::CycleFar, CYCLE, Target::RatioAtMost(1.1, REDSYNC)),
@@ -150,22 +143,22 @@ const GO_TARGETS: [(&str, BenchRow, Measure, Target); 14] = [
     (TENURE_GO, BenchRow::FiveServers, CYCLE, Target::RatioAtMost(1.2, REDSYNC)),
     (TENURE_GO, BenchRow::FiveServersPairs, PAIRS, Target::RatioAtLeast(1.0, REDSYNC)),
     (TENURE_GO, BenchRow::Leases, COMMANDS, Target::AtMost(200.0)),
-    (TENURE_GO, BenchRow::Sale, HOLDS, Target::RatioAtLeast(0.95, GO_REDIS)),
-    (TENURE_GO, BenchRow::Sale, UNKNOWN, Target::Never),
-    (TENURE_GO, BenchRow::SaleFar, HOLDS, Target::RatioAtLeast(0.9, GO_REDIS)),
-    (TENURE_GO, BenchRow::SaleMixed, SMALL_SHARE, Target::AtLeast(50.0)),
-    (TENURE_GO, BenchRow::SaleLimit, FINISHED, Target::RatioAtLeast(0.9, GO_REDIS)),
-    (TENURE_GO, BenchRow::SaleSlow, HOLDS, Target::RatioAtLeast(0.5, GO_REDIS)),
+    (TENURE_GO, SALE_FAST, SALES, Target::RatioAtLeast(1.2, GO_REDIS)),
+    (TENURE_GO, SALE_SLOW_DISK, SALES, Target::RatioAtLeast(1.0, GO_REDIS)),
+    (TENURE_GO, CROWD_FAST, UNKNOWN, Target::Never),
+    (TENURE_GO, BenchRow::SlowServer, HOLDS, Target::RatioAtLeast(0.5, GO_REDIS)),
 ];
 
 const GO_LIBRARIES: &[&str] = &["go-zero", GO_REDIS, "redislock", RUEIDISLOCK, REDSYNC];
 
-const NODE_TARGETS: [(&str, BenchRow, Measure, Target); 4] = [
+const NODE_TARGETS: [(&str, BenchRow, Measure, Target); 6] = [
     (TENURE_NODE, BenchRow::HotKeyFar, HOLDS, Target::AheadOf(&[REDLOCK])),
     // A cycle is a time, and this is 0.9 of the rate.
     (TENURE_NODE, BenchRow::CycleFar, CYCLE, Target::RatioAtMost(1.11, REDLOCK)),
     (TENURE_NODE, BenchRow::PairsFar, PAIRS, Target::RatioAtLeast(0.9, REDLOCK)),
-    (TENURE_NODE, BenchRow::Sale, UNKNOWN, Target::Never),
+    (TENURE_NODE, SALE_FAST, SALES, Target::RatioAtLeast(1.2, IOREDIS)),
+    (TENURE_NODE, SALE_SLOW_DISK, SALES, Target::RatioAtLeast(1.0, IOREDIS)),
+    (TENURE_NODE, SALE_FAST, UNKNOWN, Target::Never),
 ];
 
 #[cfg(test)]
@@ -210,20 +203,17 @@ mod tests {
     }
 
     #[test]
-    fn a_sale_must_keep_up_with_polling_and_have_no_unknown_outcome_in_any_round() {
-        let are_met_by = |holds, server, unknown_once| {
-            let sides: [(&str, &[f64]); 4] = [
-                (TENURE, &[holds, server, 0.0]),
-                (TENURE, &[holds, server, unknown_once]),
-                (TENURE, &[holds, server, 0.0]),
-                (BASELINE, &[100.0, 1.0, 0.0]),
+    fn a_crowd_must_have_no_unknown_outcome_in_any_round() {
+        let are_met_by = |unknown_once| {
+            let sides: [(&str, &[f64]); 3] = [
+                (TENURE, &[1.0, 1.0, 1.0, 0.0]),
+                (TENURE, &[1.0, 1.0, 1.0, unknown_once]),
+                (TENURE, &[1.0, 1.0, 1.0, 0.0]),
             ];
-            are_met_in(BenchRow::Sale, &sides)
+            are_met_in(CROWD_FAST, &sides)
         };
-        assert!(are_met_by(96.0, 0.9, 0.0));
-        assert!(!are_met_by(94.0, 0.9, 0.0));
-        assert!(!are_met_by(96.0, 1.1, 0.0));
-        assert!(!are_met_by(96.0, 0.9, 1.0));
+        assert!(are_met_by(0.0));
+        assert!(!are_met_by(1.0));
     }
 
     fn are_met_in(row: BenchRow, sides: &[(&str, &[f64])]) -> bool {

@@ -1,0 +1,119 @@
+//! The order `sale`: callers at one lock, each with a deadline.
+
+use std::time::Duration;
+
+use tenure_system::Program;
+
+use super::row::{BenchRow, Demand, HOT_PROCESSES};
+use crate::Trouble;
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Callers {
+    pub(super) processes: usize,
+    pub(super) per_process: u32,
+    wait_ms: u32,
+    /// The longest pause of a plain lock between two tries.
+    retry_ms: u32,
+    /// The start of each round, which is not measured. The callers arrive during its first half.
+    pub(super) warm_up: Duration,
+    work: Work,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Work {
+    Hold { millis: u32 },
+    Sell { replicas: u8 },
+}
+
+impl Callers {
+    /// `None` for a row that gives other orders.
+    pub(super) fn of(row: BenchRow) -> Option<Self> {
+        match row {
+            BenchRow::Sale(Demand::Workers, storage) => Some(Self {
+                processes: HOT_PROCESSES,
+                per_process: 4,
+                wait_ms: 5_000,
+                retry_ms: 200,
+                warm_up: Duration::from_millis(300),
+                work: Work::Sell { replicas: storage.replicas() },
+            }),
+            // After a warm-up of two waits, each caller has reached its first deadline.
+            BenchRow::Sale(Demand::Crowd, storage) => Some(Self {
+                processes: 80,
+                per_process: 10,
+                wait_ms: 1_000,
+                retry_ms: 400,
+                warm_up: Duration::from_secs(2),
+                work: Work::Sell { replicas: storage.replicas() },
+            }),
+            BenchRow::SlowServer => Some(Self {
+                processes: 60,
+                per_process: 1,
+                wait_ms: 500,
+                retry_ms: 400,
+                warm_up: Duration::from_secs(1),
+                work: Work::Hold { millis: 20 },
+            }),
+            _ => None,
+        }
+    }
+
+    /// How many must acknowledge a sale.
+    pub(super) fn replicas(self) -> u8 {
+        match self.work {
+            Work::Hold { .. } => 0,
+            Work::Sell { replicas } => replicas,
+        }
+    }
+
+    /// Starts them in each of the programs.
+    pub(super) fn start(
+        self,
+        programs: &mut [Program],
+        key: &str,
+        time: Duration,
+    ) -> Result<(), Trouble> {
+        let Self { per_process, wait_ms, retry_ms, .. } = self;
+        let [warm_up, time] = [self.warm_up, time].map(|time| time.as_millis());
+        let work = match self.work {
+            Work::Hold { millis } => format!("hold {millis}"),
+            Work::Sell { replicas } => format!("sell {replicas}"),
+        };
+        let order =
+            format!("sale {key} {per_process} {wait_ms} {retry_ms} {warm_up} {time} {work}");
+        programs.iter_mut().try_for_each(|program| program.order(&order))
+    }
+}
+
+/// The answers of all programs together. `testing/drivers/README.md` defines the numbers.
+#[derive(Debug, Default)]
+pub(super) struct Outcomes {
+    pub(super) held: u32,
+    pub(super) unknown: u32,
+    pub(super) timeouts: u32,
+    pub(super) longest_us: u32,
+    pub(super) all: u32,
+}
+
+impl Outcomes {
+    /// Waits until the last call has ended.
+    pub(super) fn of(programs: &[Program]) -> Result<Self, Trouble> {
+        let mut sum = Self::default();
+        for program in programs {
+            let (_, answer) = program.answer()?;
+            let [held, unknown, timeouts, longest_us, all] = numbers(&answer).ok_or(answer)?;
+            sum.held += held;
+            sum.unknown += unknown;
+            sum.timeouts += timeouts;
+            sum.longest_us = sum.longest_us.max(longest_us);
+            sum.all += all;
+        }
+        Ok(sum)
+    }
+}
+
+fn numbers(answer: &str) -> Option<[u32; 5]> {
+    let words = answer.strip_prefix("outcomes ")?.split(' ');
+    let numbers: Vec<u32> = words.map(|word| word.parse().ok()).collect::<Option<_>>()?;
+    numbers.try_into().ok()
+}

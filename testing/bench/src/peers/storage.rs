@@ -1,0 +1,74 @@
+//! The servers of a whole sale, which sync each write.
+
+use std::time::Duration;
+
+use tenure_testkit::{PATIENCE, Server, eventually};
+
+use super::disk::Disk;
+use super::network::{Network, ROUND_TRIP};
+use crate::Trouble;
+
+/// What a write waits for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Storage {
+    FastDisk,
+    SlowDisk,
+    /// Two of them. All three servers have fast disks.
+    Replicas,
+}
+
+impl Storage {
+    pub(super) fn replicas(self) -> u8 {
+        if self == Self::Replicas { 2 } else { 0 }
+    }
+
+    fn disk(self) -> Result<Disk, Trouble> {
+        Disk::new(Duration::from_micros(if self == Self::SlowDisk { 3_000 } else { 300 }))
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct SyncedServers {
+    /// They end first, or they would try to reconnect.
+    _replicas: Option<Replicas>,
+    pub(super) primary: Server,
+    /// Of the primary alone.
+    pub(super) disk: Disk,
+}
+
+impl SyncedServers {
+    pub(super) fn start(storage: Storage) -> Result<Self, Trouble> {
+        let disk = storage.disk()?;
+        // By default, a primary waits 5 s for further replicas before it sends its data.
+        let primary = disk.server().args(["--repl-diskless-sync-delay", "0"]).start();
+        let replicas = (storage.replicas() > 0).then(|| Replicas::start(&primary, storage));
+        Ok(Self { _replicas: replicas.transpose()?, primary, disk })
+    }
+}
+
+#[derive(Debug)]
+struct Replicas {
+    _servers: Vec<Server>,
+    /// Not the clients' proxy, which would count acknowledgements as requests.
+    _network: Network,
+    _disk: Disk,
+}
+
+impl Replicas {
+    /// Returns when all acknowledge writes, and sync them.
+    fn start(primary: &Server, storage: Storage) -> Result<Self, Trouble> {
+        let network = Network::start(primary.port().ok_or("no port")?)?;
+        network.adjust_to(ROUND_TRIP)?;
+        let disk = storage.disk()?;
+        let replica = disk.server().args(["--replicaof", "127.0.0.1", &network.port().to_string()]);
+        let count = storage.replicas();
+        let servers: Vec<Server> = (0..count).map(|_| replica.clone().start()).collect();
+        let mut connection = primary.raw();
+        eventually(PATIENCE, "the replicas sync a write", || {
+            connection.cmd(&["INCR", "probe"]);
+            let synced = connection.cmd(&["WAITAOF", "0", &count.to_string(), "100"]);
+            synced.array().last().is_some_and(|replicas| replicas.int() == i64::from(count))
+        });
+        Ok(Self { _servers: servers, _network: network, _disk: disk })
+    }
+}
