@@ -1,9 +1,10 @@
 //! The rows: what is measured.
 
+use std::time::Duration;
+
 use tenure_testkit::{ServerKind, Setup};
 
 use super::language::Bilingual;
-use super::storage::Storage;
 use crate::Trouble;
 
 /// One kind of work, for every library that can do it.
@@ -56,6 +57,25 @@ pub(super) enum Demand {
     Workers,
     /// So many that most reach their deadlines.
     Crowd,
+}
+
+/// What a write waits for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Storage {
+    FastDisk,
+    SlowDisk,
+    /// Two of them. All three servers have fast disks.
+    Replicas,
+}
+
+impl Storage {
+    pub(super) fn replicas(self) -> u8 {
+        if self == Self::Replicas { 2 } else { 0 }
+    }
+
+    pub(super) fn fsync_time(self) -> Duration {
+        Duration::from_micros(if self == Self::SlowDisk { 3_000 } else { 300 })
+    }
 }
 
 pub(super) const SALE_FAST: BenchRow = BenchRow::Sale(Demand::Workers, Storage::FastDisk);

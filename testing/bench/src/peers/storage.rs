@@ -1,31 +1,11 @@
 //! The servers of a whole sale, which sync each write.
 
-use std::time::Duration;
-
 use tenure_testkit::{PATIENCE, Server, eventually};
 
 use super::disk::Disk;
 use super::network::{Network, ROUND_TRIP};
+use super::row::Storage;
 use crate::Trouble;
-
-/// What a write waits for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Storage {
-    FastDisk,
-    SlowDisk,
-    /// Two of them. All three servers have fast disks.
-    Replicas,
-}
-
-impl Storage {
-    pub(super) fn replicas(self) -> u8 {
-        if self == Self::Replicas { 2 } else { 0 }
-    }
-
-    fn disk(self) -> Result<Disk, Trouble> {
-        Disk::new(Duration::from_micros(if self == Self::SlowDisk { 3_000 } else { 300 }))
-    }
-}
 
 #[derive(Debug)]
 pub(super) struct SyncedServers {
@@ -38,7 +18,7 @@ pub(super) struct SyncedServers {
 
 impl SyncedServers {
     pub(super) fn start(storage: Storage) -> Result<Self, Trouble> {
-        let disk = storage.disk()?;
+        let disk = Disk::new(storage.fsync_time())?;
         // By default, a primary waits 5 s for further replicas before it sends its data.
         let primary = disk.server().args(["--repl-diskless-sync-delay", "0"]).start();
         let replicas = (storage.replicas() > 0).then(|| Replicas::start(&primary, storage));
@@ -59,7 +39,7 @@ impl Replicas {
     fn start(primary: &Server, storage: Storage) -> Result<Self, Trouble> {
         let network = Network::start(primary.port().ok_or("no port")?)?;
         network.adjust_to(ROUND_TRIP)?;
-        let disk = storage.disk()?;
+        let disk = Disk::new(storage.fsync_time())?;
         let replica = disk.server().args(["--replicaof", "127.0.0.1", &network.port().to_string()]);
         let count = storage.replicas();
         let servers: Vec<Server> = (0..count).map(|_| replica.clone().start()).collect();
