@@ -64,6 +64,8 @@ type network struct {
 	world *world
 	// latency delays each reply and each message.
 	latency atomic.Int64
+	// isMuted says that nothing arrives over a subscription.
+	isMuted atomic.Bool
 
 	mu      sync.Mutex
 	fault   fault
@@ -82,6 +84,10 @@ func (n *network) set(f fault) {
 }
 
 func (n *network) setLatency(span time.Duration) { n.latency.Store(int64(span)) }
+
+// muteSubscriptions also drops messages, which no fault does. Any poll may publish one, since the first
+// attempt on each connection tests the channel.
+func (n *network) muteSubscriptions() { n.isMuted.Store(true) }
 
 // setDown cuts all connections, and refuses new ones while the network is down.
 func (n *network) setDown(isDown bool) {
@@ -212,7 +218,8 @@ func (r *relay) serve() {
 		if err != nil {
 			return
 		}
-		if len(reply) > 0 {
+		isLost := r.isSubscribed && r.network.isMuted.Load()
+		if len(reply) > 0 && !isLost {
 			outbox <- delivery{raw: reply, due: time.Now().Add(time.Duration(r.network.latency.Load()))}
 		}
 	}

@@ -93,12 +93,7 @@ func TestAWaiterNoticesASilentSubscription(t *testing.T) {
 		w.wait(w.Context(), u.lock)
 		time.Sleep(5*transport.CheckInterval + time.Millisecond)
 		w.check(w.logged() == "", "a sound subscription was dropped: %s", w.logged())
-		u.set(func(c command) verdict {
-			if c[0] == "subscribe" {
-				return swallow
-			}
-			return pass
-		})
+		u.muteSubscriptions()
 		time.Sleep(2 * transport.CheckInterval)
 		w.mentions(w.logged(), "waiters poll")
 	})
