@@ -13,6 +13,7 @@ import (
 	"example.com/tenure/internal/clock"
 	"example.com/tenure/internal/flow"
 	"example.com/tenure/internal/overload"
+	"example.com/tenure/internal/transport"
 	"example.com/tenure/internal/wire"
 )
 
@@ -275,7 +276,7 @@ func TestARefusedReleaseIsRepeated(t *testing.T) {
 		w.fails(guard.Release(w.Context()), ErrUnavailable)
 		time.Sleep(time.Second)
 		w.ok(w.admin.Do(w.Context(), "acl", "setuser", login.Username, "+@scripting").Err())
-		time.Sleep(maxReleasePause)
+		time.Sleep(transport.MaxReleasePause)
 		w.isFree()
 	})
 }

@@ -87,7 +87,7 @@ func (g *Guard) raiseTTL(ctx context.Context, ttl time.Duration, withFence bool)
 	g.mu.Unlock()
 	sent := clock.Now()
 	request := wire.Renew{Keys: g.lock.keys(), Token: g.release.token, TTL: ttl, WithFence: withFence}
-	result, err := g.release.session.Do(ctx, request, requestLimit(g.lock.options.TTL))
+	result, err := g.release.session.Do(ctx, request, transport.RequestLimit(g.lock.options.TTL))
 	if err != nil {
 		return err
 	}
@@ -110,11 +110,6 @@ func (g *Guard) applyRenewal(result transport.Result, sent clock.Instant, ttl ti
 		return result.Unexpected()
 	}
 	return nil
-}
-
-// requestLimit leaves time for further renewals after one that is not answered.
-func requestLimit(ttl time.Duration) time.Duration {
-	return min(max(ttl/4, 50*time.Millisecond), maxLimit)
 }
 
 // nextRenewal leaves two thirds of a lease for further tries. It is up to 3 % early, on a grid, so that

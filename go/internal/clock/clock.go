@@ -13,11 +13,15 @@ func (t Instant) Add(span time.Duration) Instant { return t + Instant(span) }
 
 func Until(t Instant) time.Duration { return time.Duration(t - Now()) }
 
+// Drift is the allowance for clocks that run at different rates during a TTL: 1 % and 2 ms.
+func Drift(ttl time.Duration) time.Duration {
+	return time.Duration((ttl.Milliseconds()+99)/100+2) * time.Millisecond
+}
+
 // Trusted is how long a holder may rely on a key with this TTL, from before it sent the request.
-// It leaves 1 % and 2 ms for clocks that run at different rates, and a margin for late timers.
+// It leaves the [Drift], and a margin for late timers.
 func Trusted(ttl time.Duration) time.Duration {
-	drift := time.Duration((ttl.Milliseconds()+99)/100+2) * time.Millisecond
-	validity := ttl - drift
+	validity := ttl - Drift(ttl)
 	margin := min(max(50*time.Millisecond, ttl/50), validity/2)
 	return validity - margin
 }

@@ -100,7 +100,7 @@ func (c *claim) clear(server int, pause time.Duration, done func(reply)) {
 		if err == nil || !c.mayRemain(server, err) {
 			c.recordCleared()
 		} else if c.closed.Err() == nil {
-			c.clearLater(server, min(max(2*pause, minReleasePause), maxReleasePause))
+			c.clearLater(server, min(max(2*pause, transport.MinReleasePause), transport.MaxReleasePause))
 		}
 	})
 }
@@ -131,7 +131,7 @@ func (c *claim) releaseAt(server int) wire.Release {
 func (c *claim) mayRemain(server int, err error) bool {
 	age := now() - c.ending.began
 	if c.places[server].mayArrive {
-		return age < c.longestTTL+latestArrival
+		return age < c.longestTTL+transport.LatestArrival
 	}
 	// A server that has refused the request for the key would refuse every repeat too.
 	return age < c.longestTTL && (c.placement.HasKey(server) || !wire.IsRefusal(err))
@@ -143,10 +143,3 @@ func (c *claim) recordCleared() {
 		close(c.ending.freed)
 	}
 }
-
-const (
-	minReleasePause = 20 * time.Millisecond
-	maxReleasePause = time.Second
-	// latestArrival is the longest that a command may sit in a dead connection or a stopped server.
-	latestArrival = time.Minute
-)

@@ -71,7 +71,7 @@ func (c *claim) planCheck() {
 	}
 	c.checkPause = max(min(2*c.checkPause, c.terms.TTL/12), firstCheckPause)
 	// A renewal may have to wait for the check, at each server.
-	limit := min(max(c.terms.TTL/4, 50*time.Millisecond), transport.MaxLimit)
+	limit := transport.RequestLimit(c.terms.TTL)
 	c.check = time.AfterFunc(c.checkPause, func() {
 		// The holder learns of a loss by its own renewal.
 		c.renew(checkTTL, limit, func(transport.Result, error) { c.check = nil })

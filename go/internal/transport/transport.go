@@ -119,5 +119,17 @@ func offer[T any](channel chan T, value T) {
 	}
 }
 
-// MaxLimit is more than any healthy server takes for a script.
-const MaxLimit = 2 * time.Second
+// RequestLimit leaves time for further renewals after one that is not answered.
+func RequestLimit(ttl time.Duration) time.Duration {
+	return min(max(ttl/4, 50*time.Millisecond), MaxLimit)
+}
+
+const (
+	// MaxLimit is more than any healthy server takes for a script.
+	MaxLimit = 2 * time.Second
+	// The pause before a failed release is repeated doubles from MinReleasePause to MaxReleasePause.
+	MinReleasePause = 20 * time.Millisecond
+	MaxReleasePause = time.Second
+	// LatestArrival is the longest that a command may sit in a dead connection or a stopped server.
+	LatestArrival = time.Minute
+)

@@ -5,6 +5,8 @@ package wire
 import (
 	"strconv"
 	"time"
+
+	"example.com/tenure/internal/clock"
 )
 
 // The steps of a [Checked].
@@ -68,9 +70,7 @@ func (c Checked) Encode(proves bool) Call {
 		keys = keys[:2]
 		args = append(args, "1", ttl, millis(c.TTL+voteRetention), c.Token)
 	}
-	// A lease allows for the same drift of clocks: 1 % and 2 ms.
-	longest := c.MaxTTL.Milliseconds()
-	span := longest + (longest+99)/100 + 2
+	span := c.MaxTTL.Milliseconds() + clock.Drift(c.MaxTTL).Milliseconds()
 	args = append(args, digits(span), digits(c.SentAt.UnixMilli()), strconv.Itoa(c.Database), wordIf(c.IsDurable, "1"), "check")
 	return newCall(c.Step, append(keys, markerReceiptKey, MarkerKey), args...)
 }
