@@ -51,7 +51,8 @@ local function has_later(now, highest)
 local later = redis.call('ZREVRANGEBYSCORE', KEYS[QUEUE], highest, now, 'LIMIT', '0', '2')
 return later[later[1] == OTHERS and 2 or 1]
 end
-local function join_as_newcomer(request, token, entry, ms_left)
+local function join_as_newcomer(request, token, entry, ms_left, lead)
+if lead and redis.pcall('ZSCORE', KEYS[QUEUE], OVERLOAD) then return end
 local holder = redis.pcall('GETRANGE', KEYS[LOCK], '0', '255')
 local is_ours = type(holder) == 'string' and string.sub(holder, 33, 33) == '@'
 if not is_ours or holder == token or holder == OTHERS then return end
@@ -60,16 +61,17 @@ if tombstone then return end
 local now = clock_digits()
 local fence = redis.pcall('GET', KEYS[FENCE])
 if not is_usual(now, fence, now) then return end
-if has_later(now, '+inf') then
+if not lead and has_later(now, '+inf') then
 local ends = redis.call('ZSCORE', KEYS[QUEUE], OVERLOAD)
 if ends and ends - TOMBSTONES > now / 1000 or has_later(now, LAST_TICKET) then return end
 end
-local has_place = redis.call('ZADD', KEYS[QUEUE], 'NX', now, entry) == 0
+local ticket = lead and string.format('%.0f', math.max(0, now - lead)) or now
+local has_place = redis.call('ZADD', KEYS[QUEUE], 'NX', ticket, entry) == 0
 if has_place then return end
 ms_left = ms_left or redis.call('PTTL', KEYS[LOCK])
 redis.call('PEXPIRE', KEYS[QUEUE], math.max(ms_left, 0) + QUEUE_EXTRA_MS)
 local position = redis.call('ZRANK', KEYS[QUEUE], entry)
-return {request, 'queued', 'held', holder, ms_left, now, position, fence or ''}
+return {request, 'queued', 'held', holder, ms_left, ticket, position, fence or ''}
 end
 local time_s, time_us
 local function seconds_and_micros()

@@ -43,9 +43,10 @@ end
 -- The usual case at a busy lock: a caller that waits asks for the first time.
 require 'lib/held_lock'
 local waits = ARGV[5] and ARGV[5] ~= ''
-local is_plain = #ARGV <= 7 and not proposal
+local lead = ARGV[8] and string.match(ARGV[8], '^%-(%d+)$')
+local is_plain = #ARGV <= (lead and 8 or 7) and not proposal
 if waits and is_plain and string.find(ttl, '^[1-9]%d*$') then
-  local queued = join_as_newcomer(request, token, ARGV[5])
+  local queued = join_as_newcomer(request, token, ARGV[5], nil, lead)
   if queued then return queued end
 end
 
@@ -68,7 +69,7 @@ local function in_general()
     proposal = proposal,
     others = given(ARGV[7]),
     ticket = string.match(ARGV[8] or '', '^%d+$'),
-    lead = string.match(ARGV[8] or '', '^%-(%d+)$'),
+    lead = lead,
     previous = given(ARGV[9]),
     suspect = given(ARGV[10]),
   })

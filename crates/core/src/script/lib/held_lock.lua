@@ -10,8 +10,11 @@ end
 
 -- Adds the caller's entry with the clock as its ticket, and returns the reply. In any other case it
 -- changes nothing and returns nil, and lib/acquire decides. pcall: that also deals with refusals.
--- `ms_left` is when the caller should ask again, unless that is the end of the lock.
-local function join_as_newcomer(request, token, entry, ms_left)
+-- `ms_left` is when the caller should ask again, unless that is the end of the lock. `lead` is the
+-- time (us) by which its client has placed it before the clock, if any.
+local function join_as_newcomer(request, token, entry, ms_left, lead)
+  -- With a lead, later tickets do not matter. Asked first, so that an overload costs little here.
+  if lead and redis.pcall('ZSCORE', KEYS[QUEUE], OVERLOAD) then return end
   local holder = redis.pcall('GETRANGE', KEYS[LOCK], '0', '255')
   local is_ours = type(holder) == 'string' and string.sub(holder, 33, 33) == '@'
   if not is_ours or holder == token or holder == OTHERS then return end
@@ -22,15 +25,16 @@ local function join_as_newcomer(request, token, entry, ms_left)
   if not is_usual(now, fence, now) then return end
 
   -- Without tombstones, one command shows that there is neither a later ticket nor an overload.
-  if has_later(now, '+inf') then
+  if not lead and has_later(now, '+inf') then
     local ends = redis.call('ZSCORE', KEYS[QUEUE], OVERLOAD)
     if ends and ends - TOMBSTONES > now / 1000 or has_later(now, LAST_TICKET) then return end
   end
-  local has_place = redis.call('ZADD', KEYS[QUEUE], 'NX', now, entry) == 0
+  local ticket = lead and string.format('%.0f', math.max(0, now - lead)) or now
+  local has_place = redis.call('ZADD', KEYS[QUEUE], 'NX', ticket, entry) == 0
   if has_place then return end
 
   ms_left = ms_left or redis.call('PTTL', KEYS[LOCK])
   redis.call('PEXPIRE', KEYS[QUEUE], math.max(ms_left, 0) + QUEUE_EXTRA_MS)
   local position = redis.call('ZRANK', KEYS[QUEUE], entry)
-  return {request, 'queued', 'held', holder, ms_left, now, position, fence or ''}
+  return {request, 'queued', 'held', holder, ms_left, ticket, position, fence or ''}
 end
