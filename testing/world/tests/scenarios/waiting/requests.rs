@@ -2,8 +2,10 @@
 
 use tenure_world::{Client, Server, World, sleep};
 
-use super::line::{AT_ONCE, Line, crowd, hold, lock, nothing_is_left};
-use crate::{ms, secs};
+use super::line::{
+    AT_ONCE, FENCE, GRANT_TTL, Line, crowd, hold, lock, nothing_is_left, output_within, wait,
+};
+use crate::{LONG, ms, secs};
 
 /// Clients that have verified that notifications arrive. Otherwise each does so when its first
 /// caller waits, and a scenario would count that.
@@ -152,6 +154,55 @@ fn a_short_wait_needs_no_confirmation() {
     callers.into_iter().for_each(|caller| world.finish(caller));
 
     assert_eq!(server.scripts() - before, 4 * HOLDS * 2, "an acquisition and a release each");
+}
+
+#[test]
+fn with_replicas_one_renewal_confirms_a_hand_over() {
+    for ttl in [secs(10), secs(70), LONG] {
+        let world = World::new();
+        let primary = world.server();
+        let replica = primary.add_replica();
+        replica.set_lag(ms(20));
+        let clients = crowd(&world, &(primary.url() + "?replicas=1"), 2);
+        let first = hold(&world, &clients[0]);
+        let waiter = wait(&clients[1], lock(&clients[1]).ttl(ttl));
+        world.advance(secs(2));
+        primary.take_received();
+
+        world.finish(first.release()).unwrap();
+        let guard = world.finish(waiter).unwrap();
+
+        let received = primary.take_received();
+        let count = |script| received.iter().filter(|it| it.runs(script)).count();
+        assert_eq!((count("acquire"), count("renew")), (0, 1));
+        assert_eq!(replica.holders("k"), [guard.token().as_str()]);
+        assert_eq!(replica.get(FENCE), Some(guard.fencing_token().to_string()));
+        let left = |key| ms(replica.pttl(key).try_into().unwrap());
+        assert!(left("k") + ms(100) > ttl);
+        assert!(left(FENCE) > ttl + secs(30), "the fence key outlasts the lock");
+    }
+}
+
+#[test]
+fn with_replicas_a_hand_over_that_has_ended_gives_no_fencing_token() {
+    let world = World::new();
+    let primary = world.server();
+    let _replica = primary.add_replica();
+    let clients = crowd(&world, &(primary.url() + "?replicas=1"), 2);
+    let first = hold(&world, &clients[0]);
+    let waiter = wait(&clients[1], lock(&clients[1]));
+    world.advance(ms(100));
+
+    clients[1].stop();
+    world.finish(first.release()).unwrap();
+    world.advance(GRANT_TTL + ms(100));
+    let between = hold(&world, &clients[0]);
+    let last = between.fencing_token();
+    world.finish(between.release()).unwrap();
+    clients[1].go_on();
+
+    let guard = output_within(&world, AT_ONCE, waiter).unwrap();
+    assert!(guard.fencing_token() > last);
 }
 
 /// `tenure run` connects for a single hold.
