@@ -7,7 +7,10 @@ import (
 	"math/rand/v2"
 	"os"
 	"strings"
+	"sync"
 	"time"
+
+	"github.com/redis/go-redis/v9"
 
 	"interop/address"
 	"interop/turns"
@@ -43,6 +46,9 @@ func main() {
 		fmt.Println("failed", err)
 		os.Exit(1)
 	}
+	// With a pool of its own, a holder's work does not queue behind the pollers. The pool outlasts
+	// each sale, so that no measured hold has to connect.
+	data := sync.OnceValue(func() *redis.Client { return connect(servers)[0] })
 	locks := map[string]lock{}
 	orders := bufio.NewScanner(os.Stdin)
 	for orders.Scan() {
@@ -55,7 +61,7 @@ func main() {
 		var err error
 		switch words[0] {
 		case "sale":
-			answer, err = sell(newLock, servers, words[1:])
+			answer, err = sell(newLock, data(), words[1:])
 		case "loop":
 			answer, err = turns.Loop(func(key string) turns.Lock { return inTurns{newLock(key)} }, servers.Addrs[0], words[1:])
 		default:

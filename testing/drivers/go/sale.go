@@ -13,10 +13,7 @@ import (
 // As long as a commit of tenure waits.
 const replicaWaitMillis = 1000
 
-func sell(newLock func(key string) lock, servers redis.UniversalOptions, words []string) (string, error) {
-	// With a pool of its own, the holder's work does not queue behind the pollers.
-	data := connect(servers)[0]
-	defer data.Close()
+func sell(newLock func(key string) lock, data *redis.Client, words []string) (string, error) {
 	return turns.Sale(func(key string) turns.SaleLock { return inSale{inTurns{newLock(key)}, data} }, words)
 }
 

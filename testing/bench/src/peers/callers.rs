@@ -42,7 +42,8 @@ impl Callers {
                 processes: 80,
                 per_process: 10,
                 wait_ms: 1_000,
-                retry_ms: 400,
+                // More frequent polls saturate a small host, and so slow the plain lock.
+                retry_ms: 1_000,
                 warm_up: Duration::from_secs(2),
                 work: Work::Sell { replicas: storage.replicas() },
             }),
