@@ -5,7 +5,7 @@ mod printed;
 use std::sync::{Arc, Mutex};
 
 use tenure::blocking::Client;
-use tenure_testkit::{Server, ServerKind};
+use tenure_testkit::{Server, ServerKind, eventually};
 
 use crate::{LIMIT, LONG, secs};
 
@@ -35,6 +35,10 @@ fn a_holder_keeps_its_lock_while_tokens_expire() {
 
     for token in ["second", "third"] {
         assert!(replace_token(token) > 0);
+        // An extension is one request, which could still go out on the closed connection.
+        eventually(LIMIT, "the client logs in again by itself", || {
+            server.cmd(&["CLIENT", "LIST"]).text().unwrap().contains(" user=app ")
+        });
         guard.extend(LONG).unwrap();
     }
 
