@@ -156,6 +156,33 @@ fn a_short_wait_needs_no_confirmation() {
     assert_eq!(server.scripts() - before, 4 * HOLDS * 2, "an acquisition and a release each");
 }
 
+/// Both paths give the same result, but only the general one reads the fence key by `GETRANGE`.
+#[test]
+fn a_caller_that_has_waited_in_its_client_joins_by_the_short_path() {
+    let world = World::new();
+    let server = world.server();
+    let alice = verified(&world, &server, 1).remove(0);
+    for _ in 0..16 {
+        let lock = lock(&alice);
+        alice.start(async move {
+            for _ in 0..20 {
+                let guard = lock.acquire().await.unwrap();
+                sleep(ms(2)).await;
+                guard.release().await.unwrap();
+            }
+        });
+    }
+    world.advance(ms(200));
+    let scripts_before = server.scripts();
+    let reads_before = server.calls("getrange");
+
+    world.advance(ms(200));
+
+    let scripts = server.scripts() - scripts_before;
+    assert!(scripts > 100);
+    assert_eq!(server.calls("getrange") - reads_before, scripts, "each reads only the lock");
+}
+
 #[test]
 fn with_replicas_one_renewal_confirms_a_hand_over() {
     for ttl in [secs(10), secs(70), LONG] {
