@@ -129,8 +129,11 @@ fn ready(mut program: Program) -> Result<Program, Trouble> {
 
 /// The side to which a table gives the ratio of this one.
 pub(super) fn reference(row: BenchRow, side: &str) -> &'static str {
+    if !row.is_by_language() {
+        return BASELINE;
+    }
     let pair = PLAIN_LOCKS.into_iter().find(|(ours, plain)| side == *ours || side == *plain);
-    pair.filter(|_| row.is_by_language()).map_or(BASELINE, |(_, plain)| plain)
+    pair.map_or(BASELINE, |(_, plain)| plain)
 }
 
 /// Whether the side with this name is tenure, in any language.
