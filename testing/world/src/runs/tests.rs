@@ -60,6 +60,11 @@ fn key_tracking_follows_a_name_that_moves_to_a_successor() {
 }
 
 #[test]
+fn a_waiter_follows_its_listener_to_a_successor() {
+    sound(&Plan::with_maintenance(168_148_717));
+}
+
+#[test]
 fn close_waits_for_a_slow_server_of_a_quorum() {
     sound(&crossings::batches_under_faults(89, &mut Draw::new(89)));
 }

@@ -294,6 +294,27 @@ fn waiters_leave_a_demoted_primary() {
 }
 
 #[test]
+fn a_waiter_that_polls_during_a_demotion_joins_the_queue_of_the_new_primary() {
+    in_each([Setup::Server, Setup::OldProtocol], |world, at| {
+        let old = &at.servers_of("k")[0];
+        let alice = world.client("alice", at.url());
+        let bob = world.client("bob", at.url());
+        let guard = world.finish(alice.lock("k").ttl(secs(600)).acquire()).unwrap();
+        refuse(old, "subscribe", NOPERM);
+        let lock = bob.lock("k");
+        let _waiter = bob.start(async move { lock.acquire().await });
+        world.advance(secs(1));
+        let new = fail_over(world, old);
+        recover(old);
+        world.advance(secs(12));
+
+        world.finish(guard.release()).unwrap();
+
+        assert!(new.exists("k"), "the release hands the lock over");
+    });
+}
+
+#[test]
 fn the_first_calls_after_a_demotion_go_to_the_new_primary() {
     in_each([Setup::Server, Setup::OldProtocol], |world, at| {
         let alice = world.client("alice", at.url());

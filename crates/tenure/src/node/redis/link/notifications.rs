@@ -342,6 +342,11 @@ impl OpenLink<'_> {
         // The channel was given up meanwhile, and its successor is checked anew.
         let Some(pubsub) = pubsub else { return };
         if !pubsub.is_counted(self.now, answer) {
+            if self.session.notifications.listener.is_some() {
+                // The listener may have reached a new primary. Polls write nothing, so the demoted
+                // one would go on answering them.
+                self.session.scripts.check_again();
+            }
             self.give_up_notifications();
         } else if pubsub.is_verified() {
             self.confirm_notifications();

@@ -68,6 +68,11 @@ impl Scripts {
         self.permitted = request.op.first_key().cloned();
     }
 
+    /// Lets the next acquisition check the permissions and the server's role, as the first one does.
+    pub(super) fn check_again(&mut self) {
+        self.permitted = None;
+    }
+
     /// Records that the server has lost its scripts.
     pub(super) fn forget(&mut self) {
         self.loaded.clear();
@@ -211,7 +216,7 @@ impl OpenLink<'_> {
         }
         if self.link.purpose.is_vote && error.kind() == NodeErrorKind::NoPermission {
             // Check the permissions again, or this server may vote for leases that it cannot renew.
-            self.session.scripts.permitted = None;
+            self.session.scripts.check_again();
         }
         if fault::is_cross_slot(words) {
             if request.lacks_slot() {
