@@ -34,6 +34,8 @@ pub(super) fn measure(row: BenchRow, sides: &[Side], extent: Extent) -> Result<R
     }
     let mut rng = Rng::new(0);
     for _ in 0..extent.rounds {
+        // The host's speed changes within a row, most after the previous row's processes end.
+        stage.calibrate()?;
         // A side may slow the next one, so no side may always follow the same other.
         entrants.sort_by_cached_key(|_| rng.next_u64());
         entrants.retain_mut(|entrant| {

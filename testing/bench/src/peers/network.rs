@@ -65,15 +65,14 @@ impl Network {
         Ok(Self { port, shared, _lifeline: ours })
     }
 
-    /// Finds the delay with which a `PING` takes `round_trip`. Loopback and the waking of
+    /// Sets the delay with which a `PING` takes [`ROUND_TRIP`]. Loopback and the waking of
     /// processors take their part of it.
-    pub(super) fn adjust_to(&self, round_trip: Duration) -> Result<(), Trouble> {
-        let mut delay = Duration::ZERO;
-        for _ in 0..CORRECTIONS {
-            delay = (delay + round_trip / 2).saturating_sub(self.round_trip() / 2);
-            self.set_delay(delay)?;
-        }
-        Ok(())
+    pub(super) fn calibrate(&self) -> Result<(), Trouble> {
+        // The overhead depends on how long the processors sleep, so measure it near the target.
+        let trial = ROUND_TRIP / 3;
+        self.set_delay(trial)?;
+        let overhead = self.round_trip().saturating_sub(2 * trial);
+        self.set_delay(ROUND_TRIP.saturating_sub(overhead) / 2)
     }
 
     fn set_delay(&self, delay: Duration) -> Result<(), Trouble> {
@@ -262,10 +261,10 @@ fn time_for(requests: &[u8], script: Duration) -> Duration {
 }
 
 /// As between two hosts of one data center.
-pub(super) const ROUND_TRIP: Duration = Duration::from_micros(500);
+const ROUND_TRIP: Duration = Duration::from_micros(500);
 
-const CORRECTIONS: usize = 5;
-const PINGS: usize = 101;
+/// Enough that a busy moment of the host does not move their median.
+const PINGS: usize = 501;
 
 // The numbers of events.
 const LIFELINE: u64 = 0;

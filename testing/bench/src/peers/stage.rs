@@ -5,7 +5,7 @@ use std::slice;
 use tenure_system::ports;
 use tenure_testkit::{Deployment, Server, Setup};
 
-use super::network::{Network, ROUND_TRIP};
+use super::network::Network;
 use super::row::BenchRow;
 use super::side::Side;
 use super::storage::SyncedServers;
@@ -36,7 +36,7 @@ impl Stage {
             BenchRow::CycleFar | BenchRow::CycleApart | BenchRow::Readers | BenchRow::Cluster
         );
         let start = |setup| Deployment::builder(setup).kind(row.server()).replicas(0).start();
-        let stage = start_apart(!is_apart, || -> Result<Self, Trouble> {
+        start_apart(!is_apart, || -> Result<Self, Trouble> {
             let cluster = (row == BenchRow::Cluster).then(|| start(Setup::Cluster));
             let servers = match row {
                 BenchRow::Sale(_, storage) => {
@@ -50,12 +50,16 @@ impl Stage {
                 stage.network = Some(Network::start(port)?);
             }
             Ok(stage)
-        })??;
-        // From the clients' processors, since it takes time to wake another one.
-        if let Some(network) = &stage.network {
-            network.adjust_to(ROUND_TRIP)?;
+        })?
+    }
+
+    /// Calibrates the proxies. Call it on the clients' processors, since it takes time to wake
+    /// another one.
+    pub(super) fn calibrate(&self) -> Result<(), Trouble> {
+        if let Servers::Synced(synced) = &self.servers {
+            synced.calibrate()?;
         }
-        Ok(stage)
+        self.network.iter().try_for_each(Network::calibrate)
     }
 
     /// Without replicas.
