@@ -1,12 +1,15 @@
 package tenure
 
-// Fenced SQL transactions. fence_sql.go and fence_query.go have their steps, and transaction.go the drivers.
+// Fenced SQL transactions. internal/sqlfence has their steps, and knows the drivers.
 
 import (
 	"context"
+	"database/sql"
 	"errors"
 	"fmt"
 	"slices"
+
+	"example.com/tenure/internal/sqlfence"
 )
 
 // FenceTable creates the table that [Guard.Fence] needs, in any [Dialect]. Put it into a migration.
@@ -23,6 +26,36 @@ const (
 	SQLite
 )
 
+// Query lets [Guard.Fence] use any library. It runs one statement in the transaction, returns its rows,
+// and passes on its errors:
+//
+//	query := tenure.Query(func(s string) (tenure.Rows, error) { return tx.QueryContext(ctx, s) })
+//
+// A Query cannot roll back, so the caller must do that after any error of Fence.
+type Query func(statement string) (Rows, error)
+
+// Rows is a *sql.Rows or a pgx.Rows. Fence reads all rows, which closes both.
+type Rows interface {
+	Next() bool
+	Scan(values ...any) error
+	Err() error
+}
+
+// asQuery returns nil for anything but a function.
+func asQuery(given any) Query {
+	switch run := given.(type) {
+	case Query:
+		return run
+	case func(string) (Rows, error):
+		return run
+	case func(string) (*sql.Rows, error):
+		if run != nil {
+			return func(statement string) (Rows, error) { return run(statement) }
+		}
+	}
+	return nil
+}
+
 // Fence orders a transaction after those of all earlier holders, and before those of all later ones,
 // even if the lock is released before the commit. Call it before the transaction's first read. It needs
 // [FenceTable].
@@ -35,26 +68,27 @@ const (
 // [ErrUnavailable] reports an old snapshot, or wraps any other error of the driver, such as a deadlock, for
 // [errors.As].
 func (g *Guard) Fence(ctx context.Context, tx any, dialect Dialect) error {
-	return leases{g}.fence(ctx, tx, dialect)
+	return leases{g}.fence(ctx, tx, sqlfence.Dialect(dialect))
 }
 
 // Fence is [Guard.Fence] for all locks.
 func (s *SetGuard) Fence(ctx context.Context, tx any, dialect Dialect) error {
-	return leases(s.guards).fence(ctx, tx, dialect)
+	return leases(s.guards).fence(ctx, tx, sqlfence.Dialect(dialect))
 }
 
-func (l leases) fence(ctx context.Context, given any, dialect Dialect) error {
+func (l leases) fence(ctx context.Context, given any, dialect sqlfence.Dialect) error {
 	if query := asQuery(given); query != nil {
-		return l.claim(errNotFenced, func() error { return newQueryFence(query).claim(dialect, l.grants()) })
+		run := func(statement string) (sqlfence.Rows, error) { return query(statement) }
+		return l.claim(errNotFenced, func() error { return sqlfence.ClaimByQuery(run, dialect, l.grants()) })
 	}
-	tx, err := asTransaction(given)
+	tx, err := sqlfence.AsTransaction(given)
 	if err != nil {
 		return l.failure(fencing, ErrInvalid, err)
 	}
-	err = l.claim(errRolledBack, func() error { return claimInTransaction(ctx, tx, dialect, l.grants()) })
+	err = l.claim(errRolledBack, func() error { return sqlfence.ClaimInTransaction(ctx, tx, dialect, l.grants()) })
 	if err != nil {
 		// So a caller that overlooks the error cannot commit.
-		tx.rollBack(ctx)
+		tx.RollBack(ctx)
 	}
 	return err
 }
@@ -65,10 +99,10 @@ func (l leases) claim(temporary error, runStatements func() error) error {
 		return err
 	}
 	err := runStatements()
-	var later laterHolder
+	var later sqlfence.LaterHolder
 	if errors.As(err, &later) && l.refusal() == nil {
-		g := l[slices.Index(l.grants(), later.grant)]
-		if wrongClock := later.wrongClock(); wrongClock != nil {
+		g := l[slices.Index(l.grants(), later.Grant)]
+		if wrongClock := later.WrongClock(); wrongClock != nil {
 			return g.lock.failure(fencing, ErrInvalid, wrongClock)
 		}
 		g.mu.Lock()
@@ -80,10 +114,10 @@ func (l leases) claim(temporary error, runStatements func() error) error {
 	if refused := l.refusal(); refused != nil || err == nil {
 		return refused
 	}
-	if errors.As(err, new(misuse)) {
+	if errors.As(err, new(sqlfence.Misuse)) {
 		return l.failure(fencing, ErrInvalid, err)
 	}
-	if advice := adviceFor(err); advice != "" {
+	if advice := sqlfence.AdviceFor(err, FenceTable); advice != "" {
 		return l.failure(fencing, ErrInvalid, fmt.Errorf("%w; %s", err, advice))
 	}
 	return l.failure(fencing, temporary, err)

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 
 	"github.com/redis/go-redis/v9"
@@ -86,4 +87,10 @@ func (c *Client) suspectProxy(ctx context.Context, key string) (doubt string, _ 
 	default:
 		return "", fmt.Errorf("cannot find out whether the lock's server is a proxy: %w", err)
 	}
+}
+
+// isNil also finds a nil pointer inside the interface.
+func isNil(given any) bool {
+	value := reflect.ValueOf(given)
+	return !value.IsValid() || (value.Kind() == reflect.Pointer || value.Kind() == reflect.Func) && value.IsNil()
 }

@@ -1,4 +1,4 @@
-package tenure
+package sqlfence
 
 // The transactions of database/sql, pgx, GORM and bun. They are recognized by their shapes, so that this
 // module requires none of these libraries.
@@ -8,20 +8,24 @@ import (
 	"database/sql"
 	"fmt"
 	"reflect"
+
+	"example.com/tenure/internal/transport"
 )
 
-type transaction interface {
+// Transaction is what a fence needs of a driver.
+type Transaction interface {
 	// exec returns the number of rows that the statement has changed.
 	exec(ctx context.Context, statement string, args ...any) (int64, error)
 	queryRow(ctx context.Context, statement string) scanner
-	// rollBack reports no error, since a transaction that cannot roll back cannot commit either.
-	rollBack(context.Context)
+	// RollBack reports no error, since a transaction that cannot roll back cannot commit either.
+	RollBack(context.Context)
 }
 
 // scanner is a *sql.Row or a pgx.Row.
 type scanner interface{ Scan(...any) error }
 
-func asTransaction(given any) (transaction, error) {
+// AsTransaction refuses a pool, a connection and any unknown type.
+func AsTransaction(given any) (Transaction, error) {
 	inner := given
 	if pool := gormPool(given); pool != nil {
 		inner = pool
@@ -99,7 +103,7 @@ func (tx standardTransaction) queryRow(ctx context.Context, statement string) sc
 	return tx.QueryRowContext(ctx, statement)
 }
 
-func (tx standardTransaction) rollBack(context.Context) { _ = tx.rollback() }
+func (tx standardTransaction) RollBack(context.Context) { _ = tx.rollback() }
 
 // pgxTx is the part of a pgx.Tx that names no type of pgx. Its pools and connections lack Rollback.
 type pgxTx interface{ Rollback(context.Context) error }
@@ -154,9 +158,9 @@ type noRow struct{}
 
 func (noRow) Scan(...any) error { return sql.ErrNoRows }
 
-func (tx pgxTransaction) rollBack(ctx context.Context) {
+func (tx pgxTransaction) RollBack(ctx context.Context) {
 	// With a context that has ended, pgx would close the connection instead.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxLimit)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), transport.MaxLimit)
 	defer cancel()
 	_ = tx.Rollback(ctx)
 }

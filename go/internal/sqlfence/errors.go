@@ -1,4 +1,4 @@
-package tenure
+package sqlfence
 
 // The meaning of an error during a fence. crates/tenure/src/guarded/sql_errors.rs has the same rules.
 // Servers translate their messages, and SQLite has no codes for these errors. So either counts.
@@ -15,49 +15,49 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-// laterHolder says that a grant's row has another holder, with this fencing token if that is known.
-type laterHolder struct {
-	grant wire.GrantID
+// LaterHolder says that a grant's row has another holder, with this fencing token if that is known.
+type LaterHolder struct {
+	Grant wire.GrantID
 	token int64
 }
 
-func (laterHolder) Error() string { return "tenure_fences has a later holder" }
+func (LaterHolder) Error() string { return "tenure_fences has a later holder" }
 
-// wrongClock is nil unless the row is from the future. A fencing token is about the time of its grant, so
+// WrongClock is nil unless the row is from the future. A fencing token is about the time of its grant, so
 // such a row refuses every holder until that time, and a retry would not help.
-func (l laterHolder) wrongClock() error {
-	ahead := time.UnixMicro(l.token).Sub(time.UnixMicro(max(time.Now().UnixMicro(), l.grant.FencingToken)))
+func (l LaterHolder) WrongClock() error {
+	ahead := time.UnixMicro(l.token).Sub(time.UnixMicro(max(time.Now().UnixMicro(), l.Grant.FencingToken)))
 	if ahead < maxClockDifference {
 		return nil
 	}
 	return fmt.Errorf("its row in tenure_fences is %d minutes ahead of the clocks, so a lock server's clock was "+
-		"wrong; correct the clocks, let all holders end, and run: %s", int64(ahead.Minutes()), l.grant.Reset(l.token))
+		"wrong; correct the clocks, let all holders end, and run: %s", int64(ahead.Minutes()), l.Grant.Reset(l.token))
 }
 
-// misuse is a mistake of the caller that no driver has reported.
-type misuse string
+// Misuse is a mistake of the caller that no driver has reported.
+type Misuse string
 
-func (m misuse) Error() string { return string(m) }
+func (m Misuse) Error() string { return string(m) }
 
 const (
-	errNoDialect     = misuse("the dialect must be tenure.PostgreSQL, tenure.MySQL or tenure.SQLite")
-	errNoTransaction = misuse("the statements did not run in one open transaction, as in autocommit mode or on a " +
+	errNoDialect     = Misuse("the dialect must be tenure.PostgreSQL, tenure.MySQL or tenure.SQLite")
+	errNoTransaction = Misuse("the statements did not run in one open transaction, as in autocommit mode or on a " +
 		"pool; the function must use the transaction, and pass on errors; on MySQL, tenure_fences must also use InnoDB")
-	errNoRows = misuse("the function has not returned the rows of its statement; it must run the statement, " +
+	errNoRows = Misuse("the function has not returned the rows of its statement; it must run the statement, " +
 		"return its rows, and pass on its errors")
 )
 
 var errOldSnapshot = errors.New("the transaction's snapshot is older than the previous holder's commit; retry " +
 	"the transaction; to avoid this, fence it once for all its locks before its first read, or use READ COMMITTED")
 
-// adviceFor is empty unless the error will recur until the user changes something.
-func adviceFor(err error) string {
+// AdviceFor is empty unless the error will recur until the user changes something.
+func AdviceFor(err error, createTable string) string {
 	namesTable := says(err, "tenure_fences")
 	switch {
 	case errors.Is(err, sql.ErrTxDone) || says(err, "tx is closed"):
 		return "call Fence at the beginning of a new transaction"
 	case hasCode(err, "42P01", "1146") || namesTable && says(err, "does not exist", "doesn't exist", "no such table"):
-		return "create the table with tenure.FenceTable: " + FenceTable
+		return "create the table with tenure.FenceTable: " + createTable
 	case hasCode(err, "42501", "1142", "1143") || namesTable && says(err, "denied"):
 		return "grant this user SELECT, INSERT and UPDATE on tenure_fences"
 	case hasCode(err, "42601", "1064") || says(err, "syntax error", "SQL syntax", "no such function"):

@@ -1,6 +1,5 @@
-package tenure
-
-// A fence in a transaction that is known to be one, which needs fewer statements than a [Query].
+// Package sqlfence claims the rows of locks in the table tenure_fences, inside the user's SQL transaction.
+package sqlfence
 
 import (
 	"context"
@@ -10,7 +9,18 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-func claimInTransaction(ctx context.Context, tx transaction, dialect Dialect, grants []wire.GrantID) error {
+// Dialect has the values of the public type with this name.
+type Dialect int
+
+// The supported databases.
+const (
+	PostgreSQL Dialect = iota + 1
+	MySQL
+	SQLite
+)
+
+// ClaimInTransaction needs fewer statements than [ClaimByQuery], since tx is known to be a transaction.
+func ClaimInTransaction(ctx context.Context, tx Transaction, dialect Dialect, grants []wire.GrantID) error {
 	standard, isStandard := tx.(standardTransaction)
 	switch {
 	case dialect == PostgreSQL:
@@ -18,7 +28,7 @@ func claimInTransaction(ctx context.Context, tx transaction, dialect Dialect, gr
 	case dialect != MySQL && dialect != SQLite:
 		return errNoDialect
 	case !isStandard:
-		return misuse("a transaction of pgx needs the dialect tenure.PostgreSQL")
+		return Misuse("a transaction of pgx needs the dialect tenure.PostgreSQL")
 	case dialect == SQLite:
 		return forEach(grants, func(g wire.GrantID) error { return upsert(ctx, tx, wire.UpsertInSQLite, g) })
 	}
@@ -41,12 +51,12 @@ func forEach(grants []wire.GrantID, step func(wire.GrantID) error) error {
 	return nil
 }
 
-func upsert(ctx context.Context, tx transaction, statement string, grant wire.GrantID) error {
+func upsert(ctx context.Context, tx Transaction, statement string, grant wire.GrantID) error {
 	changed, err := tx.exec(ctx, statement, grant.RowName(), grant.FencingToken, grant.Holder)
 	if err != nil || changed == 1 {
 		return err
 	}
-	later := laterHolder{grant: grant}
+	later := LaterHolder{Grant: grant}
 	// Without the token, the refusal is still true.
 	_ = tx.queryRow(ctx, grant.ReadFence()).Scan(&later.token)
 	return later
@@ -65,7 +75,7 @@ func claimInMySQL(ctx context.Context, tx standardTransaction, grant wire.GrantI
 		return err
 	}
 	if fence > grant.FencingToken || fence == grant.FencingToken && holder != grant.Holder {
-		return laterHolder{grant: grant, token: fence}
+		return LaterHolder{Grant: grant, token: fence}
 	}
 	changed, err := tx.exec(ctx, wire.ClaimInMySQL, grant.FencingToken, grant.Holder, grant.RowName(), turn)
 	if err == nil && changed != 1 {

@@ -1,11 +1,10 @@
-package tenure
+package sqlfence
 
 // A fence through the user's function, which may use a pool, return no rows or swallow errors. So it
 // succeeds only on a random number that the last statement computes, and only if the earlier ones have run
 // in the same transaction.
 
 import (
-	"database/sql"
 	"errors"
 	"math/rand/v2"
 	"strings"
@@ -13,34 +12,14 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-// Query lets [Guard.Fence] use any library. It runs one statement in the transaction, returns its rows,
-// and passes on its errors:
-//
-//	query := tenure.Query(func(s string) (tenure.Rows, error) { return tx.QueryContext(ctx, s) })
-//
-// A Query cannot roll back, so the caller must do that after any error of Fence.
+// Query runs one statement in the user's transaction.
 type Query func(statement string) (Rows, error)
 
-// Rows is a *sql.Rows or a pgx.Rows. Fence reads all rows, which closes both.
+// Rows is a *sql.Rows or a pgx.Rows.
 type Rows interface {
 	Next() bool
 	Scan(values ...any) error
 	Err() error
-}
-
-// asQuery returns nil for anything but a function.
-func asQuery(given any) Query {
-	switch run := given.(type) {
-	case Query:
-		return run
-	case func(string) (Rows, error):
-		return run
-	case func(string) (*sql.Rows, error):
-		if run != nil {
-			return func(statement string) (Rows, error) { return run(statement) }
-		}
-	}
-	return nil
 }
 
 // queryFence is one fence through a Query.
@@ -49,11 +28,9 @@ type queryFence struct {
 	nonce int64
 }
 
-func newQueryFence(query Query) queryFence {
-	return queryFence{query: query, nonce: minNonce + rand.Int64N(minNonce)}
-}
-
-func (f queryFence) claim(dialect Dialect, grants []wire.GrantID) error {
+// ClaimByQuery claims the grants' rows, and proves that the function runs in one open transaction.
+func ClaimByQuery(query Query, dialect Dialect, grants []wire.GrantID) error {
+	f := queryFence{query: query, nonce: minNonce + rand.Int64N(minNonce)}
 	switch dialect {
 	case PostgreSQL:
 		return f.claimInPostgreSQL(grants)
@@ -185,7 +162,7 @@ func (f queryFence) number(grant wire.GrantID, statement string) (int64, error) 
 	case err != nil:
 		return 0, err
 	case value <= -grant.FencingToken:
-		return 0, laterHolder{grant: grant, token: -value}
+		return 0, LaterHolder{Grant: grant, token: -value}
 	case value < f.nonce+wire.OldSnapshot || value >= f.nonce+maxTurn:
 		return 0, errNoRows
 	default:
