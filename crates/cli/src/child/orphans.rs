@@ -5,41 +5,44 @@ use rustix::process::{Pid, Signal, getpid};
 use super::{Child, has_children};
 use crate::system::{ProcessInfo, session_leader};
 
-/// The remaining descendants.
-#[derive(Debug, Default)]
+/// A snapshot of the remaining descendants.
+#[derive(Debug)]
 pub(crate) struct Remaining {
     /// Those in the tool's session, in whatever process group.
     pub(crate) workers: Vec<ProcessInfo>,
     /// Those that have left the session by `setsid`.
     pub(crate) daemons: Vec<ProcessInfo>,
+    /// The parent of all orphans.
+    pub(crate) tool: Pid,
+    /// The command's id, which is also that of its own group.
+    pub(crate) command: Pid,
+    /// Whether that group has a process. Systems that list no workers know this too.
+    pub(crate) has_group: bool,
+    /// Whether the command was started in the tool's group instead.
+    pub(crate) shares_group: bool,
 }
 
 impl Child {
     pub(crate) fn remaining(&self) -> Remaining {
         // The usual case needs no look at `/proc`, since the tool adopts all orphans.
-        if !has_children() {
-            return Remaining::default();
-        }
+        let others = if has_children() { self.others() } else { Vec::new() };
         let session = Pid::as_raw(session_leader());
-        let (workers, daemons) = self.others().into_iter().partition(|one| one.session == session);
-        Remaining { workers, daemons }
+        let (workers, daemons) = others.into_iter().partition(|one| one.session == session);
+        Remaining {
+            workers,
+            daemons,
+            tool: getpid(),
+            command: self.pid,
+            has_group: self.has_group(),
+            shares_group: self.shares_group,
+        }
     }
 
-    /// Whether a signal that was forwarded to the running command has missed the other groups.
-    pub(crate) fn misses_other_groups(&self, number: i32) -> bool {
-        !self.shares_group || matches!(number, libc::SIGINT | libc::SIGQUIT)
-    }
-
-    /// Signals the command's group, and those of `processes` whose group has an orphan. Any other
-    /// group has a parent that looks after it, such as a nested tool.
+    /// Signals the command's group, and those of `processes` whose group has an orphan.
     pub(crate) fn signal_orphaned_groups(&self, processes: &[ProcessInfo], number: i32) {
         self.signal(number);
-        let own_group = self.pid.as_raw_nonzero().get();
-        let has_orphan = |group| processes.iter().any(|one| one.group == group && is_orphan(one));
-        for process in processes {
-            if process.group != own_group && has_orphan(process.group) {
-                self.signal_process(process, number);
-            }
+        for process in in_orphaned_groups(processes, getpid(), self.pid) {
+            self.signal_process(process, number);
         }
     }
 
@@ -55,10 +58,17 @@ impl Remaining {
     /// The workers that lead a process group, and whose parent has ended.
     pub(crate) fn orphaned_leaders(&self) -> impl Iterator<Item = &ProcessInfo> {
         let is_leader = |one: &ProcessInfo| one.group == one.pid.as_raw_nonzero().get();
-        self.workers.iter().filter(move |one| is_leader(one) && is_orphan(one))
+        self.workers.iter().filter(move |one| is_leader(one) && one.parent == Some(self.tool))
+    }
+
+    /// The workers outside of the command's group whose group has an orphan.
+    pub(crate) fn in_orphaned_groups(&self) -> Vec<&ProcessInfo> {
+        in_orphaned_groups(&self.workers, self.tool, self.command)
     }
 }
 
-fn is_orphan(process: &ProcessInfo) -> bool {
-    process.parent == Some(getpid())
+/// A group without an orphan has a parent that looks after it, such as a nested tool.
+fn in_orphaned_groups(all: &[ProcessInfo], tool: Pid, command: Pid) -> Vec<&ProcessInfo> {
+    let has_orphan = |group| all.iter().any(|one| one.group == group && one.parent == Some(tool));
+    all.iter().filter(|one| one.group != command.as_raw_pid() && has_orphan(one.group)).collect()
 }

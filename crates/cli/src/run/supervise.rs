@@ -9,7 +9,7 @@ use signal_hook::consts::{SIGCHLD, SIGCONT, SIGINT, SIGTERM, SIGTSTP, SIGTTIN, S
 use tenure::{Lease, LossReason};
 
 use super::{
-    leftovers::{Leftovers, names_of},
+    leftovers::{Action, Leftovers, names_of},
     reenter::OuterWatch,
     schedule::{NextStep, Schedule},
 };
@@ -33,7 +33,7 @@ pub(super) struct Supervisor<'a> {
     waits_for_all: bool,
     /// Whether forwarded signals go to the running command alone.
     is_single_child: bool,
-    leftovers: Leftovers<'a>,
+    leftovers: Leftovers,
     /// Set once the command has received SIGTERM.
     ending: Option<Ending>,
     /// When SIGTERM is due, or was last forwarded.
@@ -90,7 +90,7 @@ impl<'a> Supervisor<'a> {
             schedule,
             waits_for_all: wanted.waits_for_group,
             is_single_child: wanted.is_single_child,
-            leftovers: Leftovers::new(terminal, wanted.is_single_child),
+            leftovers: Leftovers::new(terminal.is_some(), wanted.is_single_child),
             ending: None,
             term: None,
             term_is_due: false,
@@ -109,7 +109,7 @@ impl<'a> Supervisor<'a> {
         let end = loop {
             match self.child.try_wait() {
                 ChildState::Ended(end) => {
-                    if !self.waits_after(end) {
+                    if !self.supervise_leftovers(end) {
                         break end;
                     }
                     // Otherwise nobody would get Ctrl-C.
@@ -151,8 +151,9 @@ impl<'a> Supervisor<'a> {
         Ended { end, lost: self.ending.and_then(|ending| ending.lost), got_ctrl_c }
     }
 
-    /// Whether the lock is still kept for processes that the command has left.
-    fn waits_after(&mut self, end: CommandEnd) -> bool {
+    /// Applies the rules of stopping to the processes that the command has left. Returns whether
+    /// the lock is still kept for them.
+    fn supervise_leftovers(&mut self, end: CommandEnd) -> bool {
         if self.ending.is_some() {
             return false;
         }
@@ -168,7 +169,27 @@ impl<'a> Supervisor<'a> {
             return self.child.has_group() || !self.child.remaining().workers.is_empty();
         }
         let patience = self.within_leases(LINGERING);
-        self.leftovers.are_awaited(&self.child, end, patience)
+        let mut remaining = self.child.remaining();
+        if !self.leftovers.are_stopping(&remaining, end) {
+            // A Ctrl-C may just have ended the only worker that does not ignore it.
+            self.child.dismiss_witness();
+            remaining.has_group = self.child.has_group();
+        }
+        let witnessed = self.child.ctrl_c_count();
+        for action in self.leftovers.decide(&remaining, end, witnessed, Moment::now(), patience) {
+            match action {
+                Action::SignalCommandGroup(signal) => self.child.signal(signal),
+                Action::Signal(process, signal) => self.child.signal_process(process, signal),
+                Action::WatchForCtrlC => {
+                    if let Some(terminal) = self.terminal {
+                        terminal.keep_watching(&self.child);
+                    }
+                }
+                Action::Print(message) => print_message(&message),
+                Action::Wait => return true,
+            }
+        }
+        false
     }
 
     /// Ends the command if a lease is lost, or about to expire. Returns when to check again.
@@ -274,7 +295,9 @@ impl<'a> Supervisor<'a> {
         }
         if signal == SIGINT && self.terminal.is_some_and(Terminal::take_ctrl_c) {
             // The terminal would have sent it to the whole group, had that been its owner.
-            if self.waits_for_all || self.leftovers.record_ctrl_c(&self.child) {
+            let witnessed = self.child.ctrl_c_count();
+            if self.waits_for_all || self.leftovers.record_ctrl_c(witnessed, self.child.has_ended())
+            {
                 self.pass_on_to_groups(signal);
             }
             return;

@@ -58,7 +58,7 @@ impl ProcessInfo {
     }
 
     /// Parses `PID (name) STATE PARENT GROUP …`, where the name may contain anything.
-    fn parse(pid: Pid, stat: &str) -> Option<Self> {
+    pub(crate) fn parse(pid: Pid, stat: &str) -> Option<Self> {
         let (before, behind) = stat.rsplit_once(") ")?;
         let (_, name) = before.split_once(" (")?;
         let fields: Vec<&str> = behind.split_ascii_whitespace().collect();

@@ -1,23 +1,38 @@
-//! The processes that an ended command has left.
+//! The rules of stopping: what happens to the processes that an ended command has left.
+//!
+//! Snapshots, signals and the time go in, and actions come out. The supervisor does all I/O.
+
+#[cfg(test)]
+#[cfg(all(target_os = "linux", not(tenure_portable)))]
+mod tests;
 
 use std::{collections::HashSet, mem, time::Duration};
 
 use rustix::process::Pid;
-use signal_hook::consts::{SIGCONT, SIGINT, SIGKILL, SIGTERM};
+use signal_hook::consts::{SIGCONT, SIGINT, SIGKILL, SIGQUIT, SIGTERM};
 
 use crate::{
-    child::{Child, CommandEnd, Remaining, Terminal},
-    messages::print_message,
+    child::{CommandEnd, Remaining},
     system::{Moment, ProcessInfo},
 };
 
-/// Decides whether the lock is kept for them, and which signals they get.
+/// What the supervisor must do. Without [`Action::Wait`], it then releases the lock.
+#[derive(Debug)]
+pub(super) enum Action<'a> {
+    SignalCommandGroup(i32),
+    Signal(&'a ProcessInfo, i32),
+    WatchForCtrlC,
+    Print(String),
+    Wait,
+}
+
+/// Decides whether the lock is kept for these processes, and which signals they get.
 ///
 /// A stop signal ends a wrapper such as `npm start` at once, while its worker still drains, and that
 /// is work under the lock. After any other end, they are in the background, as under a shell.
 #[derive(Debug, Default)]
-pub(super) struct Leftovers<'a> {
-    terminal: Option<&'a Terminal>,
+pub(super) struct Leftovers {
+    has_terminal: bool,
     is_single_child: bool,
     /// The signals that the tool has received for the command.
     received: HashSet<i32>,
@@ -35,9 +50,9 @@ pub(super) struct Leftovers<'a> {
     was_announced: bool,
 }
 
-impl<'a> Leftovers<'a> {
-    pub(super) fn new(terminal: Option<&'a Terminal>, is_single_child: bool) -> Self {
-        Self { terminal, is_single_child, ..Self::default() }
+impl Leftovers {
+    pub(super) fn new(has_terminal: bool, is_single_child: bool) -> Self {
+        Self { has_terminal, is_single_child, ..Self::default() }
     }
 
     pub(super) fn record_signal(&mut self, signal: i32) {
@@ -49,59 +64,59 @@ impl<'a> Leftovers<'a> {
     }
 
     /// Returns whether this Ctrl-C is an ordinary SIGINT, and does not end the wait.
-    pub(super) fn record_ctrl_c(&mut self, child: &Child) -> bool {
-        let is_first = self.ctrl_c_count + child.ctrl_c_count() == 0;
-        if is_first || child.has_ended() {
+    pub(super) fn record_ctrl_c(&mut self, witnessed_ctrl_c: u32, has_ended: bool) -> bool {
+        let is_first = self.ctrl_c_count + witnessed_ctrl_c == 0;
+        if is_first || has_ended {
             self.ctrl_c_count += 1;
         }
-        is_first || !child.has_ended()
+        is_first || !has_ended
     }
 
-    /// Whether to wait longer after the command has ended. Says once what follows if processes
-    /// outlive the command by more than `patience`.
-    pub(super) fn are_awaited(
+    /// Decides one check after the command has ended. Says once what follows if processes outlive
+    /// the command by more than `patience`.
+    pub(super) fn decide<'a>(
         &mut self,
-        child: &Child,
+        remaining: &'a Remaining,
         end: CommandEnd,
+        witnessed_ctrl_c: u32,
+        now: Moment,
         patience: Duration,
-    ) -> bool {
-        let remaining = child.remaining();
-        if !self.are_stopping(child, end, &remaining.workers) {
-            // A Ctrl-C may just have ended the only worker that does not ignore it.
-            child.dismiss_witness();
-        }
-        self.obey_ctrl_c(child, &remaining.workers);
-        self.pass_stop_on(child, end, &remaining);
+    ) -> Vec<Action<'a>> {
+        let mut actions = self.obey_ctrl_c(remaining, witnessed_ctrl_c);
+        actions.extend(self.pass_stop_on(remaining, end));
         let is_stop = self.stops(end).next().is_some();
-        let has_workers = child.has_group() || !remaining.workers.is_empty();
+        let has_workers = remaining.has_group || !remaining.workers.is_empty();
         let warns_of_daemons = is_stop && !remaining.daemons.is_empty();
-        let now = Moment::now();
         if now < *self.silent_until.get_or_insert(now + patience) {
-            return has_workers || warns_of_daemons;
-        }
-        if has_workers && self.are_stopping(child, end, &remaining.workers) {
-            self.watch_terminal(child);
-            if !mem::replace(&mut self.was_announced, true) {
-                self.announce(&remaining.workers);
-                // A stopped process would never act on the signal.
-                child.signal_orphaned_groups(&remaining.workers, SIGCONT);
+            if has_workers || warns_of_daemons {
+                actions.push(Action::Wait);
             }
-            return true;
+            return actions;
         }
-        if child.has_group() || has_workers && !self.received.is_empty() {
-            print_message(
-                "the command has ended, but processes that it started continue without the lock; \
-                 use --wait-group to wait for them, or --shell bash if -c has bash syntax such as &>",
-            );
+        if has_workers && self.are_stopping(remaining, end) {
+            actions.push(Action::WatchForCtrlC);
+            if !mem::replace(&mut self.was_announced, true) {
+                actions.push(Action::Print(self.announcement(&remaining.workers)));
+                // A stopped process would never act on the signal.
+                actions.extend(signal_orphaned_groups(remaining, SIGCONT));
+            }
+            actions.push(Action::Wait);
+            return actions;
+        }
+        if remaining.has_group || has_workers && !self.received.is_empty() {
+            let message = "the command has ended, but processes that it started continue without \
+                           the lock; use --wait-group to wait for them, or --shell bash if -c has \
+                           bash syntax such as &>";
+            actions.push(Action::Print(message.to_owned()));
         }
         if warns_of_daemons {
-            print_message(&format!(
+            actions.push(Action::Print(format!(
                 "the command was stopped, but processes in other sessions continue without the \
                  lock: {}; use --wait-group to wait for them",
                 names_of(&remaining.daemons)
-            ));
+            )));
         }
-        false
+        actions
     }
 
     /// The signals that have ended the command. A wrapper may exit with any code after SIGTERM or
@@ -114,13 +129,14 @@ impl<'a> Leftovers<'a> {
     }
 
     /// Whether a stop applies to these workers. Only Linux lists them.
-    fn are_stopping(&self, child: &Child, end: CommandEnd, workers: &[ProcessInfo]) -> bool {
+    pub(super) fn are_stopping(&self, remaining: &Remaining, end: CommandEnd) -> bool {
+        let workers = &remaining.workers;
         self.stops(end).any(|signal| {
             if signal == SIGTERM || self.is_single_child {
                 return true;
             }
             // An interactive shell outlives a Ctrl-C, which was not meant for its background jobs.
-            if end == CommandEnd::Status(0) && !child.has_group() {
+            if end == CommandEnd::Status(0) && !remaining.has_group {
                 return false;
             }
             // A script's background jobs ignore SIGINT and SIGQUIT, and those of `nohup` SIGHUP.
@@ -130,16 +146,18 @@ impl<'a> Leftovers<'a> {
 
     /// Gives the stop to the groups that it has missed. A second signal could cut a worker's
     /// draining short, so in doubt a process gets none.
-    fn pass_stop_on(&mut self, child: &Child, end: CommandEnd, remaining: &Remaining) {
+    fn pass_stop_on<'a>(&mut self, remaining: &'a Remaining, end: CommandEnd) -> Vec<Action<'a>> {
         let signal = match end {
             _ if self.has_forwarded_term => SIGTERM,
             CommandEnd::Signal(signal) if signal != SIGTERM => signal,
-            _ => return,
+            _ => return Vec::new(),
         };
-        let is_missing = self.received.contains(&signal) && child.misses_other_groups(signal);
-        if self.is_single_child || !is_missing {
-            return;
+        // If the command has no group of its own, other signals were forwarded to all descendants.
+        let has_missed_groups = !remaining.shares_group || matches!(signal, SIGINT | SIGQUIT);
+        if self.is_single_child || !self.received.contains(&signal) || !has_missed_groups {
+            return Vec::new();
         }
+        let mut recipients = Vec::new();
         for leader in remaining.orphaned_leaders() {
             // A command that has caught the signal may have passed it on. `timeout` ignores a repeat.
             let is_harmless = end == CommandEnd::Signal(signal) || leader.name == "timeout";
@@ -148,57 +166,55 @@ impl<'a> Leftovers<'a> {
             }
             if !leader.dies_of(signal) {
                 // `timeout` and a nested tool pass it on themselves.
-                child.signal_process(leader, signal);
+                recipients.push(leader);
                 continue;
             }
-            for member in remaining.workers.iter().filter(|worker| worker.group == leader.group) {
-                child.signal_process(member, signal);
-            }
+            recipients.extend(remaining.workers.iter().filter(|one| one.group == leader.group));
         }
+        recipients.into_iter().map(|one| Action::Signal(one, signal)).collect()
     }
 
     /// The first Ctrl-C is a stop, the second sends SIGTERM, and the third SIGKILL.
-    fn obey_ctrl_c(&mut self, child: &Child, workers: &[ProcessInfo]) {
-        let count = self.ctrl_c_count + child.ctrl_c_count();
+    fn obey_ctrl_c<'a>(&mut self, remaining: &'a Remaining, witnessed: u32) -> Vec<Action<'a>> {
+        let mut actions = Vec::new();
+        let count = self.ctrl_c_count + witnessed;
         if count >= 1 {
             self.record_signal(SIGINT);
         }
         if count >= 2 && !mem::replace(&mut self.was_terminated, true) {
             self.record_signal(SIGTERM);
-            child.signal_orphaned_groups(workers, SIGTERM);
-            child.signal_orphaned_groups(workers, SIGCONT);
-            self.watch_terminal(child);
-            print_message("sent SIGTERM to the remaining processes; another Ctrl-C sends SIGKILL");
+            actions.extend(signal_orphaned_groups(remaining, SIGTERM));
+            actions.extend(signal_orphaned_groups(remaining, SIGCONT));
+            let message = "sent SIGTERM to the remaining processes; another Ctrl-C sends SIGKILL";
+            actions.extend([Action::WatchForCtrlC, Action::Print(message.to_owned())]);
         }
         // Repeated at each check, since a dying process may have started another.
         if count >= 3 {
-            child.signal(SIGKILL);
-            for worker in workers {
-                child.signal_process(worker, SIGKILL);
-            }
+            actions.push(Action::SignalCommandGroup(SIGKILL));
+            actions.extend(remaining.workers.iter().map(|one| Action::Signal(one, SIGKILL)));
         }
+        actions
     }
 
-    fn watch_terminal(&self, child: &Child) {
-        if let Some(terminal) = self.terminal {
-            terminal.keep_watching(child);
-        }
-    }
-
-    fn announce(&self, workers: &[ProcessInfo]) {
+    fn announcement(&self, workers: &[ProcessInfo]) -> String {
         let mut message =
             "a signal has ended the command; keeping the lock until its processes have ended"
                 .to_owned();
         if !workers.is_empty() {
             message = format!("{message}: {}", names_of(workers));
-            if self.terminal.is_some() {
+            if self.has_terminal {
                 message += "; a second Ctrl-C sends SIGTERM, and a third SIGKILL";
             } else {
                 message += "; another signal is forwarded to them";
             }
         }
-        print_message(&message);
+        message
     }
+}
+
+fn signal_orphaned_groups(remaining: &Remaining, signal: i32) -> Vec<Action<'_>> {
+    let others = remaining.in_orphaned_groups().into_iter().map(|one| Action::Signal(one, signal));
+    [Action::SignalCommandGroup(signal)].into_iter().chain(others).collect()
 }
 
 /// The first few of these processes, for a message.

@@ -1,0 +1,153 @@
+//! The rules of stopping as a table, without a process.
+//!
+//! The tool is process 1, and the command is process 10. A snapshot lists processes by their ids.
+//! The tens are the group, so 20 leads 21. `21<20` is a child of 20, and any other is an orphan.
+//! Words say what a process does with signals, or that it is `timeout` or a `daemon`.
+
+use signal_hook::{consts::SIGHUP, low_level::signal_name};
+
+use self::Step::*;
+use super::*;
+
+#[derive(Clone, Copy, Debug)]
+enum Step {
+    SingleChild,
+    SharedGroup,
+    /// The tool gets a signal, and does not forward it to the running command.
+    Receive(i32),
+    Forward(i32),
+    WitnessedCtrlC,
+    Die(i32),
+    Exit(u8),
+    /// The time for ending without a message passes.
+    Linger,
+    /// A snapshot, and the actions that it must cause.
+    Check(&'static str, &'static str),
+}
+
+macro_rules! table {
+    ($($name:ident: $($step:expr),+;)*) => {$(
+        #[test]
+        fn $name() {
+            play(&[$($step),+]);
+        }
+    )*};
+}
+
+table! {
+    nothing_remains: Forward(SIGTERM), Die(SIGTERM), Check("", "");
+    background_job_without_a_stop: Exit(0), Check("11", "wait"), Linger, Check("11", "warn");
+    other_groups_without_a_stop: Exit(0), Check("20", "wait"), Linger, Check("20, 30 daemon", "");
+    wrapper: Forward(SIGTERM), Die(SIGTERM), Check("11", "wait"), Linger,
+        Check("11", "watch, announce, CONT group, wait"), Check("11", "watch, wait"), Check("", "");
+    reload: Forward(SIGHUP), Exit(7), Check("20", "wait"), Linger, Check("20", "warn");
+    ignored_hup: Forward(SIGHUP), Die(SIGHUP), Check("11 ignores", "wait"), Linger,
+        Check("11 ignores", "warn");
+    ignored_term: Forward(SIGTERM), Exit(0), Check("11 ignores", "wait"), Linger,
+        Check("11 ignores", "watch, announce, CONT group, wait");
+    daemon: Forward(SIGTERM), Die(SIGTERM), Check("20 daemon", "wait"), Linger,
+        Check("20 daemon", "warn of daemons");
+    leader_without_a_handler: Forward(SIGHUP), Die(SIGHUP),
+        Check("20, 21<20", "HUP 20, HUP 21, wait"), Check("20, 21<20", "wait"), Check("21", "wait");
+    leader_with_a_handler: Forward(SIGTERM), Die(SIGTERM),
+        Check("20 catches, 21<20, 30 blocks, 31<30", "TERM 20, TERM 30, wait"), Check("21", "wait");
+    leader_with_a_parent: Forward(SIGTERM), Die(SIGTERM), Check("11, 20<11", "wait"),
+        Check("20", "TERM 20, wait");
+    command_with_a_trap: Forward(SIGTERM), Exit(7),
+        Check("20, 30 timeout catches, 31<30", "TERM 30, wait");
+    systemd_has_signalled_all: Receive(SIGTERM), Die(SIGTERM), Check("20, 31", "wait");
+    command_killed_by_another: Die(SIGHUP), Check("20, 31", "wait");
+    term_in_a_shared_group: SharedGroup, Forward(SIGTERM), Die(SIGTERM), Check("20", "wait");
+    int_in_a_shared_group: SharedGroup, Forward(SIGINT), Die(SIGINT), Check("20", "INT 20, wait");
+    single_child: SingleChild, Forward(SIGHUP), Die(SIGHUP), Check("20 ignores", "wait"), Linger,
+        Check("20 ignores", "watch, announce, CONT group, CONT 20, wait");
+    interactive_shell: WitnessedCtrlC, Exit(0), Check("20", "wait"), Linger, Check("20", "warn");
+    three_times_ctrl_c: WitnessedCtrlC, Die(SIGINT), Check("20 catches, 30<20", "INT 20, wait"),
+        WitnessedCtrlC,
+        Check("20, 30<20", "TERM group, TERM 20, CONT group, CONT 20, watch, offer KILL, wait"),
+        Check("20, 30<20", "wait"),
+        WitnessedCtrlC, Check("20, 30<20, 40 daemon", "KILL group, KILL 20, KILL 30, wait"),
+        Check("31", "KILL group, KILL 31, wait");
+}
+
+#[test]
+fn only_the_first_ctrl_c_counts_while_the_command_runs() {
+    let mut leftovers = Leftovers::new(true, false);
+    let are_ordinary = [false, false, true].map(|has_ended| leftovers.record_ctrl_c(0, has_ended));
+    assert_eq!(are_ordinary, [true, true, false]);
+    assert_eq!(leftovers.ctrl_c_count, 2);
+}
+
+fn play(steps: &[Step]) {
+    let patience = Duration::from_secs(1);
+    let mut leftovers = Leftovers::new(false, false);
+    let mut now = Moment::since_start(Duration::ZERO);
+    let mut shares_group = false;
+    let mut witnessed = 0;
+    let mut end = None;
+    for (index, step) in steps.iter().enumerate() {
+        match *step {
+            SingleChild => leftovers = Leftovers::new(false, true),
+            SharedGroup => shares_group = true,
+            Receive(signal) => leftovers.record_signal(signal),
+            Forward(signal) => forward(&mut leftovers, signal),
+            WitnessedCtrlC => witnessed += 1,
+            Die(signal) => end = Some(CommandEnd::Signal(signal)),
+            Exit(status) => end = Some(CommandEnd::Status(status)),
+            Linger => now = now + patience,
+            Check(processes, expected) => {
+                let remaining = snapshot(processes, shares_group);
+                let actions = leftovers.decide(&remaining, end.unwrap(), witnessed, now, patience);
+                let actions: Vec<_> = actions.iter().map(describe).collect();
+                assert_eq!(actions.join(", "), expected, "step {index}: {processes}");
+            }
+        }
+    }
+}
+
+fn forward(leftovers: &mut Leftovers, signal: i32) {
+    leftovers.record_signal(signal);
+    if signal == SIGTERM {
+        leftovers.record_forwarded_term();
+    }
+}
+
+fn snapshot(processes: &str, shares_group: bool) -> Remaining {
+    let all = processes.split_terminator(", ").map(process);
+    let (workers, daemons): (Vec<_>, _) = all.partition(|one| one.session == 1);
+    let has_group = workers.iter().any(|one| one.group == 10);
+    let command = Pid::from_raw(10).unwrap();
+    Remaining { workers, daemons, tool: Pid::INIT, command, has_group, shares_group }
+}
+
+fn process(words: &str) -> ProcessInfo {
+    let ids = words.split(' ').next().unwrap();
+    let (pid, parent) = ids.split_once('<').unwrap_or((ids, "1"));
+    let pid: i32 = pid.parse().unwrap();
+    let group = pid - pid % 10;
+    let session = if words.contains("daemon") { group } else { 1 };
+    let name = if words.contains("timeout") { "timeout" } else { "sh" };
+    let mask = |word| if words.contains(word) { u32::MAX } else { 0 };
+    let masks = format!("{} {} {}", mask("blocks"), mask("ignores"), mask("catches"));
+    let stat = format!("{pid} ({name}) S {parent} {group} {session} {}{masks}", "0 ".repeat(25));
+    ProcessInfo::parse(Pid::from_raw(pid).unwrap(), &stat).unwrap()
+}
+
+fn describe(action: &Action<'_>) -> String {
+    let name = |signal: &i32| signal_name(*signal).unwrap().trim_start_matches("SIG");
+    let messages = [
+        ("keeping the lock", "announce"),
+        ("that it started continue without the lock", "warn"),
+        ("in other sessions", "warn of daemons"),
+        ("another Ctrl-C sends SIGKILL", "offer KILL"),
+    ];
+    match action {
+        Action::SignalCommandGroup(signal) => format!("{} group", name(signal)),
+        Action::Signal(process, signal) => format!("{} {}", name(signal), process.pid),
+        Action::WatchForCtrlC => "watch".to_owned(),
+        Action::Print(message) => {
+            messages.iter().find(|(words, _)| message.contains(words)).unwrap().1.to_owned()
+        }
+        Action::Wait => "wait".to_owned(),
+    }
+}
