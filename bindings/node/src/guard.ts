@@ -6,9 +6,9 @@ import { addDisposal } from "./disposal.js";
 import { hasCode } from "./errors.js";
 import type { Lease } from "./lease.js";
 import type { RedisCommand } from "./redis-commands.js";
-import { commit, read, type RedisClient } from "./redis-data.js";
 import { fence, type RunSql, type SqlConnection, type SqlDialect } from "./sql-data.js";
 import { finish } from "./thread.js";
+import { commit, read, type RedisClient } from "./user-client.js";
 
 /** A collected guard releases nothing, since the work that it protects may still run. */
 const dropped = new FinalizationRegistry((lease: Lease) => {

@@ -11,6 +11,6 @@ export { flushMetrics, type MetricsHook, reportMetrics } from "./metrics.js";
 export type { LockOptions } from "./options.js";
 export type { Inspection, Server } from "./records.js";
 export type { RedisCommand } from "./redis-commands.js";
-export type { RedisClient } from "./redis-data.js";
 export type { ServerOptions, TlsOptions } from "./servers.js";
 export { fenceTable, type RunSql, type SqlConnection, type SqlDialect } from "./sql-data.js";
+export type { RedisClient } from "./user-client.js";

@@ -7,7 +7,7 @@ from contextlib import AbstractContextManager
 from types import TracebackType
 from typing import Any
 
-from . import _arguments, _base, _native, _redis_data, _sql_data
+from . import _arguments, _base, _native, _sql_data, _user_client
 from ._arguments import Seconds
 from ._errors import Error, Lost
 from ._wait import TimeIsUp, wait
@@ -113,7 +113,7 @@ class _Block(_base.Hold, _native.Block):
             Invalid: The command, its key, the client or this kind of lock cannot be guarded.
             Unavailable: The server has not answered, or is no longer the primary.
         """
-        return _redis_data.read(self._held, redis, command)
+        return _user_client.read(self._held, redis, command)
 
     def commit(self, redis: object, /) -> AbstractContextManager[Any, None]:
         """Collects writes as a pipeline does, and runs them at the end of a ``with`` block.
@@ -127,7 +127,7 @@ class _Block(_base.Hold, _native.Block):
             Invalid: As for `read`; or a command has failed, and only those before it have run.
             Unavailable: The writes may have been applied.
         """
-        return _redis_data.Commit(self._held, redis)
+        return _user_client.Commit(self._held, redis)
 
     def fence(self, db: object, model: object = None, /, *, dialect: str | None = None) -> None:
         """Orders an SQL transaction after those of earlier holders, and before later ones.

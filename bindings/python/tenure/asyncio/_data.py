@@ -9,7 +9,7 @@ from collections.abc import Awaitable, Callable, Coroutine, Generator, Iterable
 from typing import Any, NoReturn, TypeAlias
 
 from .. import _native, _sql_data, _sql_steps
-from .._redis_data import CommitBase, Connection, error_line, judge_commit, with_none
+from .._user_client import CommitBase, Connection, error_line, judge_commit, with_none
 from ._wait import wait
 
 # Awaits a guarded call on behalf of its guard.
