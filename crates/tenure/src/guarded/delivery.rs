@@ -2,12 +2,12 @@
 
 use std::{error::Error as _, time::Duration};
 
-use tenure_core::{Backoff, Shown, Timestamp, script::Answer};
+use tenure_core::{Backoff, Shown, script::Answer};
 
 use super::{
+    call::{GuardedCall, code_and_words},
     leases::{invalid, unavailable},
     receipt::CommitReceipt,
-    redis_call::{MIGRATION_PATIENCE, RedisCall, code_and_words},
 };
 use crate::{
     clock,
@@ -19,17 +19,15 @@ use crate::{
 
 /// The attempts of one call.
 pub(super) struct Delivery<'a> {
-    call: &'a RedisCall,
+    call: &'a GuardedCall,
     attempt: DataAttempt,
     /// An attempt of a commit is under way, or has ended without an answer.
     may_have_written: bool,
     has_missed_grant: bool,
-    /// When to stop waiting for the end of a slot's migration.
-    migration_end: Option<Timestamp>,
 }
 
 impl<'a> Delivery<'a> {
-    pub(super) fn new(call: &'a RedisCall) -> Result<Self, GuardError> {
+    pub(super) fn new(call: &'a GuardedCall) -> Result<Self, GuardError> {
         let now = clock::now();
         let attempt = DataAttempt {
             lock: call.lock.clone(),
@@ -40,13 +38,7 @@ impl<'a> Delivery<'a> {
             deadline: now + call.time_limit(),
             needs_new_connection: false,
         };
-        Ok(Self {
-            call,
-            attempt,
-            may_have_written: false,
-            has_missed_grant: false,
-            migration_end: None,
-        })
+        Ok(Self { call, attempt, may_have_written: false, has_missed_grant: false })
     }
 
     /// Whether a server has applied the commit, or still may. Also true of a dropped [`Self::run`].
@@ -128,14 +120,11 @@ impl<'a> Delivery<'a> {
     }
 
     /// A holder should not keep its lock while it waits for an operator.
-    fn may_pass(&mut self, error: &NodeError) -> bool {
+    fn may_pass(&self, error: &NodeError) -> bool {
         use NodeErrorKind as Kind;
         match error.kind() {
             Kind::OutOfMemory | Kind::CannotSave | Kind::NoReplicas => false,
-            Kind::Migrating | Kind::WrongNode => {
-                let now = clock::now();
-                now < *self.migration_end.get_or_insert(now + MIGRATION_PATIENCE)
-            }
+            Kind::Migrating | Kind::WrongNode => self.call.may_await_migration(),
             _ => error.is_retryable(),
         }
     }

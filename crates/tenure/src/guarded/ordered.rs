@@ -5,9 +5,9 @@ use std::sync::atomic::Ordering;
 use tenure_core::script::Answer;
 
 use super::{
+    call::GuardedCall,
     delivery::Delivery,
     leases::{Leases, unavailable},
-    redis_call::RedisCall,
     reply::Reply,
 };
 use crate::error::GuardError;
@@ -23,7 +23,7 @@ use crate::error::GuardError;
 /// Cancel safe: a read changes nothing.
 pub async fn read_data(leases: &Leases, command: Vec<Vec<u8>>) -> Result<Reply, GuardError> {
     check_no_doubt(leases)?;
-    let call = RedisCall::read(leases.all(), command).await?;
+    let call = GuardedCall::read(leases.clone(), command).await?;
     Delivery::new(&call)?.run().await.map(Reply::of)
 }
 
@@ -47,7 +47,7 @@ pub async fn commit_data(leases: &Leases, commands: Vec<Vec<Vec<u8>>>) -> Result
         turns.push(tokio::task::unconstrained(lease.cell().commits().turn.lock()).await);
     }
     check_no_doubt(leases)?;
-    let call = RedisCall::commit(leases.all(), commands).await?;
+    let call = GuardedCall::commit(leases.clone(), commands).await?;
     // Declared after the turns, so that a doubt is recorded before the next commit begins.
     let mut running = RunningCommit { leases, delivery: Delivery::new(&call)?, is_known: false };
     let result = match running.delivery.run().await? {

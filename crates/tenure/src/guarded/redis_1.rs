@@ -3,8 +3,9 @@
 use redis::{Arg, Cmd, FromRedisValue, Pipeline, RedisError, RedisResult, Value};
 
 use super::{
+    call::GuardedCall,
     leases::{Leases, invalid},
-    redis_call::RedisCall,
+    users_client::RedisCall,
 };
 use crate::error::GuardError;
 
@@ -37,7 +38,7 @@ pub(super) async fn read<T: FromRedisValue>(
     command: &Cmd,
 ) -> Result<T, GuardError> {
     let lock = leases.check()?;
-    let call = RedisCall::read(leases.all(), words(command)).await?;
+    let call = RedisCall::new(GuardedCall::read(leases.clone(), words(command)).await?);
     let reply = send(&call, connection).await?;
     let unfit =
         |error| invalid(lock, format!("the reply does not fit the type of the read: {error}"));
@@ -50,10 +51,10 @@ pub(super) async fn commit(
     commands: &Pipeline,
 ) -> Result<(), GuardError> {
     let commands = commands.cmd_iter().map(words).collect();
-    let call = RedisCall::commit(leases.all(), commands).await?;
+    let call = RedisCall::new(GuardedCall::commit(leases.clone(), commands).await?);
     match send(&call, connection).await? {
         Value::BulkString(reply) => call.committed(&reply).await,
-        other => Err(call.unknown(&format!("unexpected reply: {other:?}"))),
+        other => Err(call.call.unknown(&format!("unexpected reply: {other:?}"))),
     }
 }
 

@@ -28,7 +28,9 @@ pub(crate) use in_use::InUse;
 use in_use::InUseCount;
 pub(crate) use instance::{ServerInstance, field as info_field};
 pub(crate) use link::{Backlog, KeySpace, Link, PendingKeySpace, PendingLevel, Reach};
-pub(crate) use redis::{DataAttempt, DataReply, DataRequest, Inquiry, MAX_DATA_SIZE, Pipeline};
+pub(crate) use redis::{
+    DataAttempt, DataReply, DataRequest, Inquiry, MAX_DATA_SIZE, Pipeline, lacks_script,
+};
 pub(crate) use release_listener::ReleaseListener;
 pub(crate) use rows::{KeyPage, PendingRead, Rows};
 pub(crate) use survey::{OpenedNode, Survey, SurveyWork};

@@ -134,6 +134,14 @@ pub(super) fn is_noscript(words: &str) -> bool {
     first_word(words) == "NOSCRIPT"
 }
 
+/// Whether `EVAL` may succeed after this error of `EVALSHA`. A user's Redis client may have put its
+/// own words before those of an unknown command.
+pub(crate) fn lacks_script(words: &str) -> bool {
+    let lower = words.to_ascii_lowercase();
+    let is_about_command = lower.starts_with("noperm") || lower.contains("unknown ");
+    is_noscript(words) || is_about_command && lower.contains("evalsha")
+}
+
 /// Whether a cluster node does not serve a slot now.
 pub(super) fn is_of_slot(words: &str) -> bool {
     matches!(first_word(words), "MOVED" | "ASK" | "TRYAGAIN" | "CLUSTERDOWN")

@@ -109,6 +109,7 @@ mod socket;
 pub(super) use self::routed::RedisNode;
 pub(crate) use self::{
     data::{DataAttempt, DataReply, DataRequest},
+    fault::lacks_script,
     inquiry::{Inquiry, Pipeline},
     resp::MAX_DATA_SIZE,
 };

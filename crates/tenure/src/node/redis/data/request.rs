@@ -115,7 +115,7 @@ impl QueuedAttempt {
     pub(super) fn settle(mut self, reply: DataReply, was_alone: bool) -> Option<Self> {
         match &reply {
             DataReply::TooLarge if !was_alone => self.has_large_reply = true,
-            DataReply::Failed { words, .. } if !self.needs_text && lacks_script(words) => {
+            DataReply::Failed { words, .. } if !self.needs_text && fault::lacks_script(words) => {
                 self.needs_text = true;
             }
             _ => {
@@ -180,10 +180,6 @@ fn read_fields(id: &[u8], fields: Vec<Answer>) -> Option<DataReply> {
         (b"large", None) => Some(DataReply::TooLarge),
         _ => None,
     }
-}
-
-fn lacks_script(words: &str) -> bool {
-    fault::is_noscript(words) || fault::refuses(words, "evalsha")
 }
 
 fn put_number(out: &mut BytesMut, number: impl itoa::Integer) {

@@ -1,14 +1,8 @@
 //! One read or commit in Redis: the call of `guarded.lua`, and the meaning of its reply.
 
-use std::{
-    sync::{
-        OnceLock,
-        atomic::{AtomicBool, Ordering::Relaxed},
-    },
-    time::Duration,
-};
+use std::{sync::OnceLock, time::Duration};
 
-use tenure_core::{LockKey, LossReason, Shown, Timestamp, Ttl, script::GUARDED, wire};
+use tenure_core::{LockKey, LossReason, Shown, Timestamp, Ttl, wire};
 
 use super::{
     leases::{Leases, digest, invalid, refuse, unavailable},
@@ -25,53 +19,36 @@ use crate::{
 
 /// What to send for a read or a commit, and how to judge the answer.
 #[derive(Debug)]
-pub struct RedisCall {
+pub(super) struct GuardedCall {
     pub(super) leases: Leases,
     /// The first lock, which errors name.
     pub(super) lock: LockKey,
-    keys: Vec<Vec<u8>>,
-    arguments: Vec<Vec<u8>>,
+    pub(super) keys: Vec<Vec<u8>>,
+    pub(super) arguments: Vec<Vec<u8>>,
     /// `None` for a read.
-    receipt: Option<CommitReceipt>,
-    /// Whether the server needs the script's text.
-    needs_text: AtomicBool,
+    pub(super) receipt: Option<CommitReceipt>,
     /// When to stop waiting for the end of a slot's migration.
-    patience_end: OnceLock<Timestamp>,
+    migration_end: OnceLock<Timestamp>,
 }
 
-impl RedisCall {
-    /// Prepares the read with these words: a command's name, its key, and its other arguments.
-    ///
-    /// # Errors
-    ///
-    /// [`GuardError`] if the call must not be sent.
-    ///
-    /// # Cancel safety
-    ///
-    /// Cancel safe: it changes nothing.
-    pub async fn read(leases: &[Lease], command: Vec<Vec<u8>>) -> Result<Self, GuardError> {
+impl GuardedCall {
+    /// A command is its words: its name, its key, and its other arguments.
+    pub(super) async fn read(leases: Leases, command: Vec<Vec<u8>>) -> Result<Self, GuardError> {
         Self::new(leases, vec![command], false).await
     }
 
-    /// The same for a commit. Send it at once, since the time of its receipt is running.
-    ///
-    /// # Errors
-    ///
-    /// [`GuardError`] if the call must not be sent.
-    ///
-    /// # Cancel safety
-    ///
-    /// Cancel safe: it changes nothing.
-    pub async fn commit(leases: &[Lease], commands: Vec<Vec<Vec<u8>>>) -> Result<Self, GuardError> {
+    pub(super) async fn commit(
+        leases: Leases,
+        commands: Vec<Vec<Vec<u8>>>,
+    ) -> Result<Self, GuardError> {
         Self::new(leases, commands, true).await
     }
 
     async fn new(
-        leases: &[Lease],
+        leases: Leases,
         commands: Vec<Vec<Vec<u8>>>,
         is_commit: bool,
     ) -> Result<Self, GuardError> {
-        let leases = Leases::new(leases);
         let lock = leases.check()?.clone();
         if commands.is_empty() {
             return Err(invalid(&lock, "the commit is empty; queue at least one command"));
@@ -107,24 +84,7 @@ impl RedisCall {
         let receipt =
             if is_commit { Some(CommitReceipt::new(&leases, &lock).await?) } else { None };
         keys.extend(receipt.iter().map(CommitReceipt::key));
-        let needs_text = AtomicBool::new(false);
-        let patience_end = OnceLock::new();
-        Ok(Self { leases, lock, keys, arguments, receipt, needs_text, patience_end })
-    }
-
-    /// The command to send: `EVALSHA` or `EVAL`, the script, the number of keys, the keys, and the
-    /// arguments.
-    #[must_use]
-    pub fn request(&self) -> Vec<Vec<u8>> {
-        let mut words = if self.needs_text.load(Relaxed) {
-            vec![word("EVAL"), word(GUARDED.text)]
-        } else {
-            vec![word("EVALSHA"), word(GUARDED.sha1)]
-        };
-        words.push(word(self.keys.len()));
-        words.extend_from_slice(&self.keys);
-        words.extend_from_slice(&self.arguments);
-        words
+        Ok(Self { leases, lock, keys, arguments, receipt, migration_end: OnceLock::new() })
     }
 
     /// The request for the engine's own connections.
@@ -143,15 +103,7 @@ impl RedisCall {
     }
 
     /// Judges the reply to a commit. With `?replicas=N`, it also waits for the replicas.
-    ///
-    /// # Errors
-    ///
-    /// [`GuardError`] unless all commands were applied once.
-    ///
-    /// # Cancel safety
-    ///
-    /// The commit has run, but a failover may lose it.
-    pub async fn committed(&self, reply: &[u8]) -> Result<(), GuardError> {
+    pub(super) async fn committed(&self, reply: &[u8]) -> Result<(), GuardError> {
         let Some(receipt) = &self.receipt else { return Ok(()) };
         receipt.check_age()?;
         // Also after a failed command, whose error says that the earlier ones were applied.
@@ -169,31 +121,6 @@ impl RedisCall {
             })
         });
         Err(failure.unwrap_or_else(|| self.unknown(&format!("unexpected reply: {reply}"))))
-    }
-
-    /// Takes an error: that of a server, which begins with its code, or that of the client. Succeeds
-    /// if [the request](Self::request) must be sent again, which its receipt makes safe.
-    ///
-    /// # Errors
-    ///
-    /// The meaning of any other error.
-    ///
-    /// # Cancel safety
-    ///
-    /// Cancel safe: it changes nothing.
-    pub async fn failed(&self, error: &str) -> Result<(), GuardError> {
-        if let Some(receipt) = &self.receipt {
-            receipt.check_age()?;
-        }
-        let error = without_prefix(error);
-        if lacks_script(error) && !self.needs_text.swap(true, Relaxed) {
-            return Ok(());
-        }
-        if is_of_migration(error) {
-            return self.await_migration(error).await;
-        }
-        // Even a refusal may be that of a second copy, whose first was applied.
-        Err(self.rejection(error).await.unwrap_or_else(|| self.unknown(error)))
     }
 
     /// The meaning of an error that concerns the call or its grant, and not the server's state.
@@ -214,82 +141,11 @@ impl RedisCall {
         })
     }
 
-    /// While a slot migrates key by key, a script runs only where all its keys are. A commit's
-    /// receipt is nowhere yet.
-    async fn await_migration(&self, error: &str) -> Result<(), GuardError> {
+    /// Whether to repeat the call while its slot migrates key by key. A script then runs only where
+    /// all its keys are, and a commit's receipt is nowhere yet.
+    pub(super) fn may_await_migration(&self) -> bool {
         let now = clock::now();
-        let end = *self.patience_end.get_or_init(|| now + MIGRATION_PATIENCE);
-        let engine = self.leases.all().first().and_then(|lease| lease.engine().upgrade());
-        if let Some(engine) = engine
-            && now < end
-        {
-            engine.ask(|reply| Command::Sleep { until: now + MIGRATION_PAUSE, reply }).await;
-            return Ok(());
-        }
-        let outcome = match self.receipt {
-            Some(_) => {
-                "nothing was written, unless the Redis client has resent the commit, so \
-                        release the lock, acquire it again, and read before you retry"
-            }
-            None => "retry it",
-        };
-        let reason = format!(
-            "the cluster refuses the call while the keys' slot migrates: {}; {outcome}; if the \
-             migration is stuck, run `redis-cli --cluster fix`",
-            Shown::new(error)
-        );
-        Err(unavailable(&self.lock, reason))
-    }
-
-    /// Resolves once the request has had no answer for the shortest TTL of the leases, but at least
-    /// 5 s. Give the request up then: its connection may be dead, while the lock is still renewed.
-    ///
-    /// # Cancel safety
-    ///
-    /// Cancel safe: it only waits.
-    pub async fn time_out(&self) -> GuardError {
-        if !self.wait_for_limit().await {
-            // The clients are closed, so the call keeps no lock from others.
-            return std::future::pending().await;
-        }
-        self.timed_out()
-    }
-
-    /// The wait of [`RedisCall::time_out`]. It ends early, with `false`, if the clients are closed.
-    ///
-    /// # Cancel safety
-    ///
-    /// Cancel safe: it only waits.
-    pub async fn wait_for_limit(&self) -> bool {
-        for span in self.time_limits() {
-            let until = clock::now() + span;
-            for lease in self.leases.all() {
-                if lease.engine().ask(|reply| Command::Sleep { until, reply }).await.is_some() {
-                    break;
-                }
-            }
-            if clock::now() < until {
-                return false;
-            }
-        }
-        true
-    }
-
-    /// The two waits of [`RedisCall::time_out`], for a host with timers of its own. The second
-    /// begins when the caller runs again, so an executor that was blocked can still read the answer.
-    #[must_use]
-    pub fn time_limits(&self) -> [Duration; 2] {
-        [self.time_limit().saturating_sub(LAST_WAIT), LAST_WAIT]
-    }
-
-    /// The error after those waits.
-    #[must_use]
-    pub fn timed_out(&self) -> GuardError {
-        self.unknown(&format!(
-            "the Redis client got no answer within {:?}, so its connection may be dead, as after a \
-             failover",
-            self.time_limit()
-        ))
+        now < *self.migration_end.get_or_init(|| now + MIGRATION_PATIENCE)
     }
 
     pub(super) fn time_limit(&self) -> Duration {
@@ -368,23 +224,8 @@ pub(super) fn code_and_words(error: &str) -> (&str, &str) {
 }
 
 /// Garnet puts this prefix before the error of a script.
-fn without_prefix(error: &str) -> &str {
+pub(super) fn without_prefix(error: &str) -> &str {
     error.strip_prefix("ERR ").unwrap_or(error)
-}
-
-fn lacks_script(error: &str) -> bool {
-    let is_about_command = error.starts_with("NOPERM") || error.contains("unknown command");
-    error.starts_with("NOSCRIPT")
-        || is_about_command && error.to_ascii_lowercase().contains("evalsha")
-}
-
-/// Clients of a cluster repeat such a request themselves, and then report it in their own words.
-fn is_of_migration(error: &str) -> bool {
-    error.starts_with("TRYAGAIN ")
-        || error.starts_with("ASK ")
-        || error.contains("ReplyError: TRYAGAIN ")
-        || error.contains("ReplyError: ASK ")
-        || error.starts_with("ClusterError: TTL exhausted")
 }
 
 fn refuses_scripts(error: &str) -> bool {
@@ -392,7 +233,7 @@ fn refuses_scripts(error: &str) -> bool {
     signs.iter().any(|sign| error.contains(sign))
 }
 
-fn word(value: impl ToString) -> Vec<u8> {
+pub(super) fn word(value: impl ToString) -> Vec<u8> {
     value.to_string().into_bytes()
 }
 
@@ -401,11 +242,9 @@ const MAX_COMMANDS: usize = 10_000;
 
 /// A Redis client may need seconds to reconnect, however short the TTL is.
 const MIN_TIME_LIMIT: Duration = Duration::from_secs(5);
-const LAST_WAIT: Duration = Duration::from_secs(1);
 
 /// As long as the lock's own requests wait for a migration. Most take milliseconds.
-pub(super) const MIGRATION_PATIENCE: Duration = Duration::from_secs(2);
-const MIGRATION_PAUSE: Duration = Duration::from_millis(50);
+const MIGRATION_PATIENCE: Duration = Duration::from_secs(2);
 
 const SCRIPTS: &str = "read and commit need a server that runs their Lua script; at Alibaba Cloud, \
                        set script_check_enable to 0";

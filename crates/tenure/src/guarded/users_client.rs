@@ -1,0 +1,195 @@
+//! A read or commit that the user's own Redis client sends: its resends, and its time limit.
+
+use std::{
+    sync::atomic::{AtomicBool, Ordering::Relaxed},
+    time::Duration,
+};
+
+use tenure_core::{Shown, script::GUARDED};
+
+use super::{
+    call::{GuardedCall, without_prefix, word},
+    leases::{Leases, unavailable},
+};
+use crate::{clock, engine::Command, error::GuardError, guard::Lease, node::lacks_script};
+
+/// What the user's client must send for a read or a commit, and how to judge its answer.
+#[derive(Debug)]
+pub struct RedisCall {
+    pub(super) call: GuardedCall,
+    /// Whether the server needs the script's text.
+    needs_text: AtomicBool,
+}
+
+impl RedisCall {
+    pub(super) const fn new(call: GuardedCall) -> Self {
+        Self { call, needs_text: AtomicBool::new(false) }
+    }
+
+    /// Prepares the read with these words: a command's name, its key, and its other arguments.
+    ///
+    /// # Errors
+    ///
+    /// [`GuardError`] if the call must not be sent.
+    ///
+    /// # Cancel safety
+    ///
+    /// Cancel safe: it changes nothing.
+    pub async fn read(leases: &[Lease], command: Vec<Vec<u8>>) -> Result<Self, GuardError> {
+        GuardedCall::read(Leases::new(leases), command).await.map(Self::new)
+    }
+
+    /// The same for a commit. Send it at once, since the time of its receipt is running.
+    ///
+    /// # Errors
+    ///
+    /// [`GuardError`] if the call must not be sent.
+    ///
+    /// # Cancel safety
+    ///
+    /// Cancel safe: it changes nothing.
+    pub async fn commit(leases: &[Lease], commands: Vec<Vec<Vec<u8>>>) -> Result<Self, GuardError> {
+        GuardedCall::commit(Leases::new(leases), commands).await.map(Self::new)
+    }
+
+    /// The command to send: `EVALSHA` or `EVAL`, the script, the number of keys, the keys, and the
+    /// arguments.
+    #[must_use]
+    pub fn request(&self) -> Vec<Vec<u8>> {
+        let mut words = if self.needs_text.load(Relaxed) {
+            vec![word("EVAL"), word(GUARDED.text)]
+        } else {
+            vec![word("EVALSHA"), word(GUARDED.sha1)]
+        };
+        words.push(word(self.call.keys.len()));
+        words.extend_from_slice(&self.call.keys);
+        words.extend_from_slice(&self.call.arguments);
+        words
+    }
+
+    /// Judges the reply to a commit. With `?replicas=N`, it also waits for the replicas.
+    ///
+    /// # Errors
+    ///
+    /// [`GuardError`] unless all commands were applied once.
+    ///
+    /// # Cancel safety
+    ///
+    /// The commit has run, but a failover may lose it.
+    pub async fn committed(&self, reply: &[u8]) -> Result<(), GuardError> {
+        self.call.committed(reply).await
+    }
+
+    /// Takes an error: that of a server, which begins with its code, or that of the client. Succeeds
+    /// if [the request](Self::request) must be sent again, which its receipt makes safe.
+    ///
+    /// # Errors
+    ///
+    /// The meaning of any other error.
+    ///
+    /// # Cancel safety
+    ///
+    /// Cancel safe: it changes nothing.
+    pub async fn failed(&self, error: &str) -> Result<(), GuardError> {
+        if let Some(receipt) = &self.call.receipt {
+            receipt.check_age()?;
+        }
+        let error = without_prefix(error);
+        if lacks_script(error) && !self.needs_text.swap(true, Relaxed) {
+            return Ok(());
+        }
+        if is_of_migration(error) {
+            return self.await_migration(error).await;
+        }
+        // Even a refusal may be that of a second copy, whose first was applied.
+        Err(self.call.rejection(error).await.unwrap_or_else(|| self.call.unknown(error)))
+    }
+
+    async fn await_migration(&self, error: &str) -> Result<(), GuardError> {
+        let engine = self.call.leases.all().first().and_then(|lease| lease.engine().upgrade());
+        if let Some(engine) = engine
+            && self.call.may_await_migration()
+        {
+            engine
+                .ask(|reply| Command::Sleep { until: clock::now() + MIGRATION_PAUSE, reply })
+                .await;
+            return Ok(());
+        }
+        let outcome = match self.call.receipt {
+            Some(_) => {
+                "nothing was written, unless the Redis client has resent the commit, so \
+                        release the lock, acquire it again, and read before you retry"
+            }
+            None => "retry it",
+        };
+        let reason = format!(
+            "the cluster refuses the call while the keys' slot migrates: {}; {outcome}; if the \
+             migration is stuck, run `redis-cli --cluster fix`",
+            Shown::new(error)
+        );
+        Err(unavailable(&self.call.lock, reason))
+    }
+
+    /// Resolves once the request has had no answer for the shortest TTL of the leases, but at least
+    /// 5 s. Give the request up then: its connection may be dead, while the lock is still renewed.
+    ///
+    /// # Cancel safety
+    ///
+    /// Cancel safe: it only waits.
+    pub async fn time_out(&self) -> GuardError {
+        if !self.wait_for_limit().await {
+            // The clients are closed, so the call keeps no lock from others.
+            return std::future::pending().await;
+        }
+        self.timed_out()
+    }
+
+    /// The wait of [`RedisCall::time_out`]. It ends early, with `false`, if the clients are closed.
+    ///
+    /// # Cancel safety
+    ///
+    /// Cancel safe: it only waits.
+    pub async fn wait_for_limit(&self) -> bool {
+        for span in self.time_limits() {
+            let until = clock::now() + span;
+            for lease in self.call.leases.all() {
+                if lease.engine().ask(|reply| Command::Sleep { until, reply }).await.is_some() {
+                    break;
+                }
+            }
+            if clock::now() < until {
+                return false;
+            }
+        }
+        true
+    }
+
+    /// The two waits of [`RedisCall::time_out`], for a host with timers of its own. The second
+    /// begins when the caller runs again, so an executor that was blocked can still read the answer.
+    #[must_use]
+    pub fn time_limits(&self) -> [Duration; 2] {
+        [self.call.time_limit().saturating_sub(LAST_WAIT), LAST_WAIT]
+    }
+
+    /// The error after those waits.
+    #[must_use]
+    pub fn timed_out(&self) -> GuardError {
+        self.call.unknown(&format!(
+            "the Redis client got no answer within {:?}, so its connection may be dead, as after a \
+             failover",
+            self.call.time_limit()
+        ))
+    }
+}
+
+/// Clients of a cluster repeat such a request themselves, and then report it in their own words.
+fn is_of_migration(error: &str) -> bool {
+    error.starts_with("TRYAGAIN ")
+        || error.starts_with("ASK ")
+        || error.contains("ReplyError: TRYAGAIN ")
+        || error.contains("ReplyError: ASK ")
+        || error.starts_with("ClusterError: TTL exhausted")
+}
+
+const LAST_WAIT: Duration = Duration::from_secs(1);
+const MIGRATION_PAUSE: Duration = Duration::from_millis(50);
