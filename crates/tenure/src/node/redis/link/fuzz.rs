@@ -12,7 +12,7 @@ use tenure_core::{
 use tenure_testkit::{check, fuzz};
 
 use super::{
-    notifications::{self, PubSubChannel},
+    channels::{self, PubSubChannel},
     tracking,
 };
 use crate::node::{
@@ -121,12 +121,9 @@ fn fuzz_pushes() {
         for message in &messages {
             let Incoming::Push(fields) = message else { continue };
             black_box(tracking::changed(fields));
-            black_box(notifications::read(fields));
+            black_box(channels::read(fields));
             // The name of a connection's channel is secret, so random input cannot contain it.
-            assert_eq!(
-                pubsub.receive(Default::default(), fields),
-                notifications::ChannelMessage::Noise
-            );
+            assert_eq!(pubsub.receive(Default::default(), fields), channels::ChannelMessage::Noise);
         }
     });
 }

@@ -12,12 +12,14 @@
 
 mod backlog;
 mod batches;
+mod channels;
 mod facts;
 #[cfg(test)]
 mod fuzz;
 mod greeting;
 mod idleness;
 mod in_flight;
+mod listener;
 mod notifications;
 mod replication;
 mod requests;
@@ -42,18 +44,22 @@ use tenure_core::{
 use self::{
     backlog::{LastAnswer, Measurements},
     batches::Batches,
-    facts::{Form, ServerFacts},
+    channels::{LockChannels, PubSubCommand},
+    facts::ServerFacts,
     greeting::{Accepted, Greeting, OldConnections},
     idleness::Idleness,
     in_flight::InFlight,
-    notifications::{LockChannels, Notifications, PubSubCommand},
+    notifications::Notifications,
     replication::Replication,
     requests::Scripts,
     rtt::Rtt,
     time_outs::TimeOuts,
     tracking::{Tracking, TrackingCommand},
 };
-pub(super) use self::{facts::LIFETIME, replication::needs_acknowledgement};
+pub(super) use self::{
+    facts::{Form, LIFETIME},
+    replication::needs_acknowledgement,
+};
 use super::{
     handshake::{Mode, Opening},
     request::{LinkId, Request},
@@ -84,6 +90,8 @@ pub(super) enum LinkCommand {
     KeepChannels(BTreeSet<Channel>),
     /// Try the features that were not used yet, with a key that the user may access.
     Probe(Option<LockKey>),
+    /// The server has refused `EVALSHA` on a connection for data, at this time and with these words.
+    AvoidSha1(Timestamp, String),
     /// Fail the unsent requests, except those that the next connection can still serve.
     FailUnsent(NodeError),
     /// The server has no locks any longer, so open no further connection.
@@ -195,6 +203,7 @@ impl Link {
                 }
             }
             LinkCommand::Probe(key) => state.probe = Some(key),
+            LinkCommand::AvoidSha1(now, words) => state.facts.refuse_form(now, Form::Sha1, words),
             LinkCommand::FailUnsent(error) => {
                 for request in mem::take(&mut state.queue) {
                     if request.outlasts(&error) {
