@@ -340,6 +340,43 @@ func TestAQueryFencesThroughAViewButNotInAutocommit(t *testing.T) {
 	}
 }
 
+// splitting sends some statements to a second transaction.
+func splitting(first, second transaction, isForSecond func(string) bool) tenure.Query {
+	return func(s string) (tenure.Rows, error) {
+		if isForSecond(s) {
+			return second.handle.(*sql.Tx).Query(s)
+		}
+		return first.handle.(*sql.Tx).Query(s)
+	}
+}
+
+func isRead(statement string) bool { return strings.HasPrefix(statement, "SELECT") }
+
+// Pgpool-II does that.
+func TestAPoolerMaySendPlainReadsToAStandby(t *testing.T) {
+	isPlainRead := func(s string) bool { return isRead(s) && !strings.Contains(s, "FOR UPDATE") }
+	d := newDatabase(t, tenure.PostgreSQL)
+	guard := hold(t, d.lock)
+	standby := d.begin()
+	for _, level := range []sql.IsolationLevel{sql.LevelReadCommitted, sql.LevelRepeatableRead, sql.LevelSerializable} {
+		tx := d.beginOn(d.db, &sql.TxOptions{Isolation: level})
+		tx.handle = splitting(tx, standby, isPlainRead)
+		d.ok(d.deduct(guard, tx))
+		d.ok(tx.commit())
+	}
+	d.has(7)
+}
+
+func TestAQueryWithTwoConnectionsDoesNotWaitForItself(t *testing.T) {
+	d := newDatabase(t, tenure.PostgreSQL)
+	guard := hold(t, d.lock)
+	d.sell(guard)
+	writer := d.begin()
+	d.ok(errorOf(writer.handle.(*sql.Tx).Exec("SET LOCAL lock_timeout = '5s'")))
+	query := splitting(writer, d.begin(), isRead)
+	fails(t, guard.Fence(d.Context(), query, d.dialect), "autocommit", tenure.ErrInvalid)
+}
+
 func TestAQueryFindsAnOldSnapshot(t *testing.T) {
 	d := newDatabase(t, tenure.MySQL)
 	guard := hold(t, d.lock)

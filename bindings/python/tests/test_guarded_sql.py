@@ -229,6 +229,20 @@ def test_a_missing_permission(blocking, database, key, kind):
         deduct(guard, db)
 
 
+@pytest.mark.parametrize("kind", ["postgres"])
+def test_privileges_on_columns_suffice(blocking, database, key):
+    user = f"{database.name}_columns"
+    database.run(f"CREATE USER {user}")
+    database.run(f"GRANT SELECT, UPDATE ON stock TO {user}")
+    privileges = "SELECT (name, fence, holder), INSERT, UPDATE (fence, holder)"
+    database.run(f"GRANT {privileges} ON tenure_fences TO {user}")
+    for _ in range(2):
+        with blocking.lock(key).acquire() as guard, database.connect(user=user) as db:
+            deduct(guard, db)
+            db.commit()
+    assert database.stock() == 8
+
+
 @pytest.fixture(scope="module")
 def behind_a_view():
     """PostgreSQL with only a view of the fences, as migration tools such as pgroll arrange."""
@@ -266,6 +280,35 @@ def test_a_view_is_fenced_only_in_one_transaction(blocking, behind_a_view, key, 
         db.autocommit = False
         with pytest.raises(tenure.Invalid, match="autocommit"):
             guard.fence(commits_writes, dialect="postgresql")
+
+
+@pytest.mark.parametrize("level", ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"])
+def test_a_pooler_may_send_plain_reads_to_a_standby(blocking, behind_a_view, key, level):
+    def like_pgpool(statement):
+        is_plain_read = statement.startswith("SELECT") and "FOR UPDATE" not in statement
+        return run(standby if is_plain_read else primary, statement)
+
+    with behind_a_view.connect() as primary, behind_a_view.connect() as standby:
+        # Only the second holder finds a row.
+        for _ in range(2):
+            with blocking.lock(key).acquire() as guard:
+                run(primary, f"SET TRANSACTION ISOLATION LEVEL {level}")
+                guard.fence(like_pgpool, dialect="postgresql")
+                primary.commit()
+            assert behind_a_view.run("SELECT max(fence) FROM fences") == guard.fencing_token
+
+
+def test_a_function_with_two_connections_does_not_wait_for_itself(blocking, behind_a_view, key):
+    def splits_reads(statement):
+        return run(reader if statement.startswith("SELECT") else writer, statement)
+
+    with behind_a_view.connect() as reader, behind_a_view.connect() as writer:
+        with blocking.lock(key).acquire() as guard:
+            guard.fence(writer)
+            writer.commit()
+            run(writer, "SET LOCAL lock_timeout = '5s'")
+            with pytest.raises(tenure.Invalid, match="autocommit"):
+                guard.fence(splits_reads, dialect="postgresql")
 
 
 def test_a_hidden_error_does_not_pass_on_an_earlier_fence(blocking, behind_a_view, key):

@@ -63,7 +63,10 @@ func (g GrantID) ReadTurn(nonce int64) string { return g.selectNumber(nonce, "tu
 // ReadMark gives [StartMark] or [IDMark]. It names the row, so that a sharded database asks the server that
 // will give the verdict.
 func (g GrantID) ReadMark(nonce int64, mark string) string {
-	return fmt.Sprintf("SELECT %d + %s AS tenure FROM (SELECT COUNT(*) FROM %s) f", nonce, mark, g.source())
+	// A pooler may send a plain read to a standby, whose transaction has another mark. No fence is negative, so
+	// this locks no row for which the write could wait, if the function uses two connections.
+	lockingRead := fmt.Sprintf("SELECT 1 FROM %s AND fence < 0 FOR UPDATE SKIP LOCKED", g.source())
+	return fmt.Sprintf("SELECT %d + %s AS tenure FROM (SELECT COUNT(*) FROM (%s) g) f", nonce, mark, lockingRead)
 }
 
 // Probe is a write that [RollBackProbe] must undo. Its result differs from that of a claim.

@@ -1,4 +1,6 @@
-//! The meaning of a driver's error during a fence. `go/fence_errors.go` has the same rules.
+//! The meaning of a driver's error during a fence.
+//!
+//! `go/internal/sqlfence/errors.go` has the same rules.
 //!
 //! Servers translate their messages, and some drivers omit the codes. So either counts.
 

@@ -66,7 +66,11 @@ impl FenceRow {
     /// Gives `nonce` plus a mark of the transaction. It names the row, so that a sharded database
     /// asks the server that will give the verdict.
     pub(super) fn read_mark(&self, nonce: i64, mark: &str) -> String {
-        format!("SELECT {nonce} + {mark} AS tenure FROM (SELECT COUNT(*) FROM {}) f", self.source())
+        // A pooler may send a plain read to a standby, whose transaction has another mark. No fence
+        // is negative, so this locks no row for which the write could wait, if the function uses
+        // two connections.
+        let read = format!("SELECT 1 FROM {} AND fence < 0 FOR UPDATE SKIP LOCKED", self.source());
+        format!("SELECT {nonce} + {mark} AS tenure FROM (SELECT COUNT(*) FROM ({read}) g) f")
     }
 
     /// Changes the row only if the snapshot has its current version.
