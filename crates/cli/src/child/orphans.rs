@@ -1,5 +1,7 @@
 //! Finds and signals the descendants of a command that has ended. Only Linux lists them.
 
+use std::collections::BTreeSet;
+
 use rustix::process::{Pid, Signal, getpid};
 
 use super::{Child, has_children};
@@ -59,6 +61,19 @@ impl Remaining {
     pub(crate) fn orphaned_leaders(&self) -> impl Iterator<Item = &ProcessInfo> {
         let is_leader = |one: &ProcessInfo| one.group == one.pid.as_raw_nonzero().get();
         self.workers.iter().filter(move |one| is_leader(one) && one.parent == Some(self.tool))
+    }
+
+    /// The workers' groups whose leader has ended, except for the command's.
+    pub(crate) fn leaderless_groups(&self) -> BTreeSet<i32> {
+        let mut groups: BTreeSet<_> = self.workers.iter().map(|one| one.group).collect();
+        for pid in self.workers.iter().map(|one| one.pid).chain([self.command]) {
+            groups.remove(&pid.as_raw_pid());
+        }
+        groups
+    }
+
+    pub(crate) fn members(&self, group: i32) -> impl Iterator<Item = &ProcessInfo> {
+        self.workers.iter().filter(move |one| one.group == group)
     }
 
     /// The workers outside of the command's group whose group has an orphan.

@@ -90,7 +90,11 @@ impl<'a> Supervisor<'a> {
             schedule,
             waits_for_all: wanted.waits_for_group,
             is_single_child: wanted.is_single_child,
-            leftovers: Leftovers::new(terminal.is_some(), wanted.is_single_child),
+            leftovers: Leftovers::new(
+                terminal.is_some(),
+                wanted.is_single_child,
+                is_main_process_of_service(),
+            ),
             ending: None,
             term: None,
             term_is_due: false,
@@ -305,7 +309,7 @@ impl<'a> Supervisor<'a> {
         self.pass_on(signal);
     }
 
-    fn pass_on(&self, signal: i32) {
+    fn pass_on(&mut self, signal: i32) {
         if self.is_single_child && !self.child.has_ended() {
             self.child.signal_alone(signal);
         } else {
@@ -314,12 +318,19 @@ impl<'a> Supervisor<'a> {
     }
 
     /// Signals only the processes that the tool waits for.
-    fn pass_on_to_groups(&self, signal: i32) {
-        if self.child.has_ended() && !self.waits_for_all {
-            self.child.signal_orphaned_groups(&self.child.remaining().workers, signal);
-        } else {
-            self.child.forward(signal);
+    fn pass_on_to_groups(&mut self, signal: i32) {
+        if self.waits_for_all {
+            return self.child.forward(signal);
         }
+        let remaining = self.child.remaining();
+        if self.child.has_ended() {
+            self.leftovers.record_further_signal(signal);
+            return self.child.signal_orphaned_groups(&remaining.workers, signal);
+        }
+        if let Some(command) = ProcessInfo::find(remaining.command) {
+            self.leftovers.record_groups(signal, &command, &remaining);
+        }
+        self.child.forward(signal);
     }
 
     /// Forwards SIGTERM when it is due. Returns the due time if that is in the future.

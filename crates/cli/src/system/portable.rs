@@ -81,6 +81,11 @@ impl ProcessInfo {
     }
 
     #[expect(clippy::unused_self, reason = "it is needed on Linux")]
+    pub(crate) const fn catches(&self, _: i32) -> bool {
+        false
+    }
+
+    #[expect(clippy::unused_self, reason = "it is needed on Linux")]
     pub(crate) const fn dies_of(&self, _: i32) -> bool {
         false
     }

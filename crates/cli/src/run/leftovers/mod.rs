@@ -6,7 +6,11 @@
 #[cfg(all(target_os = "linux", not(tenure_portable)))]
 mod tests;
 
-use std::{collections::HashSet, mem, time::Duration};
+use std::{
+    collections::{HashMap, HashSet},
+    mem,
+    time::Duration,
+};
 
 use rustix::process::Pid;
 use signal_hook::consts::{SIGCONT, SIGINT, SIGKILL, SIGQUIT, SIGTERM};
@@ -34,6 +38,8 @@ pub(super) enum Action<'a> {
 pub(super) struct Leftovers {
     has_terminal: bool,
     is_single_child: bool,
+    /// Whether systemd may signal all descendants together with the tool.
+    is_service: bool,
     /// The signals that the tool has received for the command.
     received: HashSet<i32>,
     /// Whether the tool has sent SIGTERM to the running command. systemd may have ended the command
@@ -41,6 +47,8 @@ pub(super) struct Leftovers {
     has_forwarded_term: bool,
     /// The leaders of other groups to which the stop was passed on.
     signalled: HashSet<Pid>,
+    /// For each forwarded signal, the groups without a leader that it has yet to reach.
+    leaderless: HashMap<i32, Vec<LeaderlessGroup>>,
     /// How often Ctrl-C has reached the tool itself. While the command runs, only the first counts.
     ctrl_c_count: u32,
     /// Whether a second Ctrl-C has had its effect.
@@ -50,13 +58,46 @@ pub(super) struct Leftovers {
     was_announced: bool,
 }
 
+/// A group that had lost its leader before a signal was forwarded, as it was at that time.
+///
+/// A later snapshot would not do: a leader may have died of a signal that its whole group got, and
+/// many programs remove their handler at the first signal.
+#[derive(Debug)]
+struct LeaderlessGroup {
+    id: i32,
+    /// Whether the command had a handler. Bash runs its EXIT trap, and still dies of the signal.
+    command_may_pass_on: bool,
+    /// Whether a member could get the signal, and live on.
+    may_drain: bool,
+}
+
 impl Leftovers {
-    pub(super) fn new(has_terminal: bool, is_single_child: bool) -> Self {
-        Self { has_terminal, is_single_child, ..Self::default() }
+    pub(super) fn new(has_terminal: bool, is_single_child: bool, is_service: bool) -> Self {
+        Self { has_terminal, is_single_child, is_service, ..Self::default() }
     }
 
     pub(super) fn record_signal(&mut self, signal: i32) {
         self.received.insert(signal);
+    }
+
+    /// Notes the groups without a leader, just before the running command gets a signal.
+    pub(super) fn record_groups(&mut self, signal: i32, command: &ProcessInfo, before: &Remaining) {
+        // A shared group seems to have no leader, and has got the signal from the terminal already.
+        if before.shares_group {
+            return;
+        }
+        let groups = before.leaderless_groups().into_iter().map(|id| LeaderlessGroup {
+            id,
+            command_may_pass_on: command.catches(signal),
+            may_drain: self.is_service || before.members(id).any(|one| one.catches(signal)),
+        });
+        self.leaderless.entry(signal).or_insert_with(|| groups.collect());
+    }
+
+    /// Notes a signal that all orphaned groups get after the command's end, so that no stop follows
+    /// another.
+    pub(super) fn record_further_signal(&mut self, signal: i32) {
+        self.leaderless.retain(|stop, _| signal != *stop && signal != SIGTERM);
     }
 
     pub(super) fn record_forwarded_term(&mut self) {
@@ -169,9 +210,39 @@ impl Leftovers {
                 recipients.push(leader);
                 continue;
             }
-            recipients.extend(remaining.workers.iter().filter(|one| one.group == leader.group));
+            recipients.extend(remaining.members(leader.group));
+        }
+        for group in self.take_leaderless_groups(remaining, end, signal) {
+            recipients.extend(remaining.members(group));
         }
         recipients.into_iter().map(|one| Action::Signal(one, signal)).collect()
+    }
+
+    /// The groups without a leader that must get the stop now. Each is returned once.
+    fn take_leaderless_groups(
+        &mut self,
+        remaining: &Remaining,
+        end: CommandEnd,
+        signal: i32,
+    ) -> Vec<i32> {
+        // They come last, since a draining script may still use its tunnel, and then stop it itself.
+        let is_draining = |one: &ProcessInfo| {
+            let has_got_stop =
+                one.group == remaining.command.as_raw_pid() || self.signalled.contains(&one.pid);
+            has_got_stop && (signal == SIGTERM || !one.ignores(signal))
+        };
+        if remaining.workers.iter().any(is_draining) {
+            return Vec::new();
+        }
+        let is_due = |group: &mut LeaderlessGroup| {
+            let members = || remaining.members(group.id);
+            let was_not_passed_on = end == CommandEnd::Signal(signal) && !group.command_may_pass_on;
+            let would_have_died = !group.may_drain && members().all(|one| one.dies_of(signal));
+            let has_orphan = members().any(|one| one.parent == Some(remaining.tool));
+            has_orphan && (was_not_passed_on || would_have_died)
+        };
+        let groups = self.leaderless.entry(signal).or_default();
+        groups.extract_if(.., is_due).map(|group| group.id).collect()
     }
 
     /// The first Ctrl-C is a stop, the second sends SIGTERM, and the third SIGKILL.
@@ -183,6 +254,7 @@ impl Leftovers {
         }
         if count >= 2 && !mem::replace(&mut self.was_terminated, true) {
             self.record_signal(SIGTERM);
+            self.record_further_signal(SIGTERM);
             actions.extend(signal_orphaned_groups(remaining, SIGTERM));
             actions.extend(signal_orphaned_groups(remaining, SIGCONT));
             let message = "sent SIGTERM to the remaining processes; another Ctrl-C sends SIGKILL";

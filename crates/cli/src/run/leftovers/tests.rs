@@ -12,10 +12,15 @@ use super::*;
 #[derive(Clone, Copy, Debug)]
 enum Step {
     SingleChild,
+    Service,
     SharedGroup,
     /// The tool gets a signal, and does not forward it to the running command.
     Receive(i32),
     Forward(i32),
+    /// The command and its descendants at the time of the next forwarded signal.
+    Running(&'static str, &'static str),
+    /// A signal after the command's end.
+    Further(i32),
     WitnessedCtrlC,
     Die(i32),
     Exit(u8),
@@ -68,11 +73,46 @@ table! {
         Check("20, 30<20", "wait"),
         WitnessedCtrlC, Check("20, 30<20, 40 daemon", "KILL group, KILL 20, KILL 30, wait"),
         Check("31", "KILL group, KILL 31, wait");
+
+    no_leader: Running("10", "21 catches, 31<10"), Forward(SIGTERM), Die(SIGTERM),
+        Check("21 catches, 22<21, 31", "TERM 21, TERM 22, TERM 31, wait"), Check("21", "wait");
+    no_leader_while_the_command_forks: Running("10 blocks", "21 catches"), Forward(SIGHUP),
+        Die(SIGHUP), Check("21 catches", "HUP 21, wait");
+    no_leader_since_the_stop: Running("10", "11<10 catches, 20<11, 21<20 catches"),
+        Forward(SIGTERM), Die(SIGTERM), Check("21", "wait");
+    no_leader_but_a_parent: Running("10", "21 catches, 31<21"), Forward(SIGTERM), Die(SIGTERM),
+        Check("21 catches, 31<21", "TERM 21, wait");
+    no_leader_comes_last: Running("10", "11<10, 20<10, 31"), Forward(SIGTERM), Die(SIGTERM),
+        Check("11 ignores, 31", "wait"), Check("20 catches, 31", "TERM 20, wait"),
+        Check("31", "TERM 31, wait");
+    no_leader_beside_nohup: Running("10", "11<10 ignores, 21"), Forward(SIGHUP), Die(SIGHUP),
+        Check("11 ignores, 21", "HUP 21, wait");
+    no_leader_after_a_trap: Running("10 catches", "21 catches, 31, 41 blocks"), Forward(SIGTERM),
+        Exit(7), Check("21, 31, 41 blocks", "TERM 31, wait");
+    no_leader_after_an_exit_trap: Running("10 catches", "21, 22<21 catches, 31"), Forward(SIGTERM),
+        Die(SIGTERM), Check("21, 22<21, 31", "TERM 31, wait");
+    no_leader_after_sigwait: Running("10", "21 catches"), Forward(SIGTERM), Exit(143),
+        Check("21 catches", "wait");
+    no_leader_after_two_stops: Running("10 catches", "21 catches"), Forward(SIGTERM),
+        Running("10", "21"), Forward(SIGTERM), Die(SIGTERM), Check("21", "wait");
+    no_leader_after_a_reload: Forward(SIGHUP), Running("10", "21"), Forward(SIGTERM), Die(SIGTERM),
+        Further(SIGHUP), Check("21", "TERM 21, wait");
+    no_leader_after_a_repeat: Running("10", "21"), Forward(SIGHUP), Die(SIGHUP), Further(SIGHUP),
+        Check("21", "wait");
+    no_leader_after_a_further_term: Running("10", "21"), Forward(SIGHUP), Die(SIGHUP),
+        Further(SIGTERM), Check("21", "wait");
+    no_leader_after_ctrl_c: WitnessedCtrlC, Die(SIGINT), Check("21", "wait");
+    no_leader_in_a_shared_group: SharedGroup, Running("10", "21"), Forward(SIGINT), Die(SIGINT),
+        Check("21", "wait");
+    no_leader_in_a_draining_unit: Service, Running("10 catches", "21"), Forward(SIGTERM), Exit(0),
+        Check("21", "wait");
+    no_leader_with_kill_mode_mixed: Service, Running("10", "21"), Forward(SIGTERM), Die(SIGTERM),
+        Check("21", "TERM 21, wait");
 }
 
 #[test]
 fn only_the_first_ctrl_c_counts_while_the_command_runs() {
-    let mut leftovers = Leftovers::new(true, false);
+    let mut leftovers = Leftovers::new(true, false, false);
     let are_ordinary = [false, false, true].map(|has_ended| leftovers.record_ctrl_c(0, has_ended));
     assert_eq!(are_ordinary, [true, true, false]);
     assert_eq!(leftovers.ctrl_c_count, 2);
@@ -80,17 +120,23 @@ fn only_the_first_ctrl_c_counts_while_the_command_runs() {
 
 fn play(steps: &[Step]) {
     let patience = Duration::from_secs(1);
-    let mut leftovers = Leftovers::new(false, false);
+    let mut leftovers = Leftovers::new(false, false, false);
     let mut now = Moment::since_start(Duration::ZERO);
     let mut shares_group = false;
     let mut witnessed = 0;
+    let mut running = ("10", "");
     let mut end = None;
     for (index, step) in steps.iter().enumerate() {
         match *step {
-            SingleChild => leftovers = Leftovers::new(false, true),
+            SingleChild => leftovers = Leftovers::new(false, true, false),
+            Service => leftovers = Leftovers::new(false, false, true),
             SharedGroup => shares_group = true,
             Receive(signal) => leftovers.record_signal(signal),
-            Forward(signal) => forward(&mut leftovers, signal),
+            Running(command, others) => running = (command, others),
+            Forward(signal) => {
+                forward(&mut leftovers, signal, running.0, &snapshot(running.1, shares_group))
+            }
+            Further(signal) => leftovers.record_further_signal(signal),
             WitnessedCtrlC => witnessed += 1,
             Die(signal) => end = Some(CommandEnd::Signal(signal)),
             Exit(status) => end = Some(CommandEnd::Status(status)),
@@ -105,8 +151,9 @@ fn play(steps: &[Step]) {
     }
 }
 
-fn forward(leftovers: &mut Leftovers, signal: i32) {
+fn forward(leftovers: &mut Leftovers, signal: i32, command: &str, before: &Remaining) {
     leftovers.record_signal(signal);
+    leftovers.record_groups(signal, &process(command), before);
     if signal == SIGTERM {
         leftovers.record_forwarded_term();
     }

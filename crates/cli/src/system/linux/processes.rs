@@ -43,8 +43,10 @@ pub(crate) struct ProcessInfo {
     pub(crate) is_stopped: bool,
     /// One bit for each standard signal that it ignores.
     ignored_signals: u64,
-    /// The same for those that it catches, or blocks in order to wait for them.
-    handled_signals: u64,
+    /// The same for those that it catches.
+    caught_signals: u64,
+    /// The same for those that it blocks: in order to wait for them, or only while it forks.
+    blocked_signals: u64,
     /// The start time, which distinguishes it from a later process with the same id.
     started: u64,
     is_dead: bool,
@@ -74,7 +76,8 @@ impl ProcessInfo {
             session: number(3)?,
             is_stopped: *state == "T",
             ignored_signals: mask(30),
-            handled_signals: mask(29) | mask(31),
+            caught_signals: mask(31),
+            blocked_signals: mask(29),
             started: fields.get(19)?.parse().ok()?,
             // A process whose main thread has ended looks dead, although its other threads
             // continue.
@@ -87,9 +90,15 @@ impl ProcessInfo {
         self.ignored_signals & (1 << (signal - 1)) != 0
     }
 
+    /// Whether it has a handler for this standard signal.
+    pub(crate) const fn catches(&self, signal: i32) -> bool {
+        self.caught_signals & (1 << (signal - 1)) != 0
+    }
+
     /// Whether this standard signal has its default action.
     pub(crate) const fn dies_of(&self, signal: i32) -> bool {
-        (self.ignored_signals | self.handled_signals) & (1 << (signal - 1)) == 0
+        (self.ignored_signals | self.caught_signals | self.blocked_signals) & (1 << (signal - 1))
+            == 0
     }
 
     /// Whether both are the same process, even if its state has changed.

@@ -32,6 +32,10 @@ const SINGLE: &str = "$T run --single-child $K sh job";
 const WRAPPER: &str = "env --default-signal sh worker & wait";
 const TIMEOUT_JOB: &str = "timeout 1h sh worker & wait";
 
+/// The workers of these get only a second signal; the sidecar with `--single-child`.
+const EXIT_TRAP_STEP: &str = "set -m; bash -c 'trap : EXIT; sh worker' & set +m; wait";
+const SIDECAR: &str = "sh worker & exec sh idle";
+
 table! {
     plain: SH, "exec sh worker", ["0 TERM held", "0 HUP held", "0 INT held"];
     wrapper: SH, WRAPPER, ["143 TERM awaited", "129 HUP awaited", "130 INT awaited"];
@@ -66,6 +70,26 @@ table! {
     timeout_job: SH, TIMEOUT_JOB, ["143 TERM awaited", "129 HUP awaited", "130 INT awaited"];
     timeout_job_in_another: SH, "timeout 1h sh inner & wait",
         ["143 TERM awaited", "129 HUP awaited", "130 INT awaited"];
+    no_leader_after_timeout: SH, "timeout 1h sh launcher; sh idle",
+        ["143 TERM awaited", "129 HUP awaited", "130 - warned"];
+    no_leader_after_job_control: BASH, "set -m; sh launcher & set +m; wait; sh idle; true",
+        ["143 TERM awaited", "129 HUP awaited", "130 - warned"];
+    no_leader_in_a_pipe: BASH,
+        "set -m; true | sh worker & set +m; while kill -0 $(jobs -p); do :; done; sh idle; true",
+        ["143 TERM awaited", "129 HUP awaited", "130 - awaited"];
+    no_leader_in_a_nested_step: SH,
+        "$T run $K:inner sh -c 'timeout 1h sh launcher; sh idle' 2>> said; true",
+        ["143 TERM awaited", "129 HUP awaited", "130 - warned"];
+    no_leader_with_a_trap: SH, "trap 'exit 7' TERM HUP INT; timeout 1h sh launcher; sh idle",
+        ["7 - awaited", "7 - warned", "130 - warned"];
+    no_leader_with_an_exit_trap_that_kills: BASH,
+        "trap 'kill $(cat pid); sh confirm' EXIT; timeout 1h sh launcher; sh idle",
+        ["143 TERM awaited", "129 TERM awaited", "130 TERM warned"];
+    leader_killed_by_an_exit_trap: BASH,
+        "trap 'kill -- -$!; sh confirm' EXIT; set -m; (sh worker; true) & set +m; sh idle",
+        ["143 TERM awaited", "129 TERM awaited", "130 TERM awaited"];
+    job_control_with_an_exit_trap: BASH, EXIT_TRAP_STEP,
+        ["143 - awaited", "129 - awaited", "130 - awaited"];
     timeout_outside: "timeout 1h $T run $K sh job", WRAPPER,
         ["143 TERM awaited", "129 HUP awaited", "130 INT awaited"];
     nested_as_the_command: SH, "exec $T run $K:inner sh worker",
@@ -82,6 +106,7 @@ table! {
         ["143 - awaited", "129 - awaited", "130 INT awaited"];
     single_child_nohup: "$T once --every 1d --single-child $K sh job", "nohup sh worker & wait",
         ["143 - awaited", "129 - awaited", "130 - awaited"];
+    single_child_sidecar: SINGLE, SIDECAR, ["143 - awaited", "129 - awaited", "130 - awaited"];
     single_child_timeout_job: SINGLE, TIMEOUT_JOB,
         ["143 - awaited", "129 - awaited", "130 - awaited"];
 }
@@ -114,8 +139,8 @@ fn observe(line: &str, job: &str, stop: Stop, expected: &str) -> String {
     let code = run.code();
     let signals = run.read("signals");
     let mut signals: Vec<_> = signals.lines().collect();
-    // `timeout` itself signals both its child and its group.
-    if line.contains("timeout") || job.contains("timeout") {
+    // `timeout` itself signals both its child and its group, but a launcher has ended before.
+    if line.contains("timeout") || job.contains("timeout") && !job.contains("launcher") {
         signals.dedup();
     }
     if signals.is_empty() {
@@ -176,6 +201,35 @@ fn without_a_stop_other_groups_and_sessions_get_no_signal_and_cause_no_message()
     }
 }
 
+#[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
+fn a_group_without_a_leader_ends_after_the_work_has_drained() {
+    // The tunnel has no handler, so it would have died if the trap had passed the signal on.
+    for trap in ["true", "trap : EXIT", "trap 'exit 143' TERM"] {
+        let job = format!("{trap}; timeout 1h sh -c 'sleep 300 & echo $! > tunnel'; {WRAPPER}");
+        let run = Run::stopped(BASH, &job, Stop::Signal(Signal::TERM));
+        let tunnel = pid_in(&run.path("tunnel"));
+        run.until("said", AWAITED);
+        assert!(is_running(tunnel), "{trap}");
+        fs::remove_file(run.path("work")).unwrap();
+        assert_eq!(run.code(), "143", "{trap}");
+        assert!(!is_running(tunnel), "{trap}");
+    }
+}
+
+#[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
+fn a_second_signal_reaches_what_the_first_has_missed() {
+    for (line, job) in [(BASH, EXIT_TRAP_STEP), (SINGLE, SIDECAR)] {
+        let run = Run::stopped(line, job, Stop::Signal(Signal::HUP));
+        run.until("said", AWAITED);
+        run.signal(Signal::TERM);
+        run.until("signals", "TERM");
+        fs::remove_file(run.path("work")).unwrap();
+        assert_eq!(run.code(), "129", "{job}");
+    }
+}
+
 const AWAITED: &str = "keeping the lock";
 
 #[derive(Clone, Copy)]
@@ -214,13 +268,21 @@ impl Run {
                       echo $$ > pid; while [ -e work ]; do sleep 0.05; done; exit 0";
         shell.script("worker", worker);
         shell.script("work", "");
+        shell.script("launcher", "sh worker &");
+        shell.script("idle", "echo $$ > last_step; exec sleep 300");
+        // Two signals in quick succession would be noted as one.
+        shell.script("confirm", "until [ -s signals ]; do sleep 0.02; done");
         shell.script("inner", TIMEOUT_JOB);
         shell.script("job", &format!("exec >/dev/null 2>&1; {job}"));
         shell.script("start", &format!("export K={key}; echo $$ > tool; exec {line} 2> said"));
         // After Ctrl-C, the shell would skip the rest of the line.
         shell.types(&format!("PROMPT_COMMAND='echo $? >> code'; {start}\n"));
         let worker = pid_in(&shell.dir.path().join("pid"));
-        wait_for_ancestors(worker, pid_in(&shell.dir.path().join("tool")));
+        let tool = pid_in(&shell.dir.path().join("tool"));
+        if job.contains("sh idle") {
+            wait_for_ancestors(pid_in(&shell.dir.path().join("last_step")), tool);
+        }
+        wait_for_ancestors(worker, tool);
         Self { shell, key, worker }
     }
 
