@@ -4,7 +4,10 @@
 //! subreaper, so orphans become its own children. It lists children until it finds no new one, and
 //! signals by pidfd, so a reused process id is safe.
 
-use std::{collections::HashSet, fs, io};
+use std::{
+    collections::{HashMap, HashSet},
+    fs, io,
+};
 
 use rustix::{
     io::Errno,
@@ -140,10 +143,17 @@ pub(crate) fn descendants(without: &[ProcessInfo]) -> Vec<ProcessInfo> {
     if named != Some(own.as_raw_nonzero().get()) {
         return Vec::new();
     }
+    // A kernel without CONFIG_PROC_CHILDREN lacks these files.
+    let has_lists = fs::File::open(format!("/proc/{own}/task/{own}/children")).is_ok();
     let mut found: Vec<ProcessInfo> = Vec::new();
     let mut met: HashSet<Pid> = HashSet::new();
     // Repeated, since processes whose parents end in the meantime become the tool's own children.
     for _ in 0..MAX_PASSES {
+        let mut scanned = (!has_lists).then(children_by_parent);
+        let mut children = |parent| match &mut scanned {
+            Some(scanned) => scanned.remove(&parent).unwrap_or_default(),
+            None => listed_children(parent),
+        };
         let mut next: Vec<Pid> = children(own).into_iter().filter(|pid| met.insert(*pid)).collect();
         if next.is_empty() {
             break;
@@ -168,7 +178,7 @@ const MAX_PASSES: usize = 8;
 /// The children of all threads of a process. The kernel lists them, so this takes time for the
 /// tool's descendants only, not for all processes on the host. The list may miss a child while
 /// another ends.
-fn children(parent: Pid) -> Vec<Pid> {
+fn listed_children(parent: Pid) -> Vec<Pid> {
     let threads = fs::read_dir(format!("/proc/{}/task", parent.as_raw_nonzero()));
     let lists = threads.into_iter().flatten().flatten();
     let lists = lists.filter_map(|thread| fs::read_to_string(thread.path().join("children")).ok());
@@ -177,6 +187,19 @@ fn children(parent: Pid) -> Vec<Pid> {
         pids.collect::<Vec<_>>()
     });
     pids.flatten().collect()
+}
+
+/// The children of each process, from the parents that all processes on the host name.
+fn children_by_parent() -> HashMap<Pid, Vec<Pid>> {
+    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+    let pids = entries.filter_map(|entry| Pid::from_raw(entry.file_name().to_str()?.parse().ok()?));
+    let mut children: HashMap<Pid, Vec<Pid>> = HashMap::new();
+    for process in pids.filter_map(ProcessInfo::find) {
+        if let Some(parent) = process.parent {
+            children.entry(parent).or_default().push(process.pid);
+        }
+    }
+    children
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Descendants of the command, in any process group or session, when the lock is lost.
 
-use std::fs;
+use std::{fs, process::Command};
 
 use rustix::process::Pid;
 use tenure_testkit::cli::{
@@ -28,6 +28,28 @@ const WAYS: [(&str, &str); 5] = [
 #[test]
 #[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn processes_outside_the_group_end_before_a_loss_is_reported() {
+    check_that_a_loss_ends_all(Tenure::to("run"));
+}
+
+#[test]
+#[cfg_attr(
+    any(not(all(target_os = "linux", target_env = "gnu")), tenure_portable),
+    ignore = "needs Linux"
+)]
+fn descendants_are_found_if_the_kernel_lists_no_children() {
+    let dir = TempDir::new();
+    let [source, library, proof] =
+        ["hide.c", "hide.so", "hidden"].map(|name| dir.path().join(name));
+    fs::write(&source, include_str!("hide_children.c")).unwrap();
+    let built =
+        Command::new("cc").args(["-shared", "-fPIC", "-o"]).arg(&library).arg(source).status();
+    assert!(built.unwrap().success());
+    let run = Tenure::to("run").env("LD_PRELOAD", library.to_str().unwrap());
+    check_that_a_loss_ends_all(run.env("HIDDEN", proof.to_str().unwrap()));
+    assert!(proof.exists(), "the lists of children were not hidden");
+}
+
+fn check_that_a_loss_ends_all(run: Tenure) {
     let servers = &shared().url();
     let key = key();
     let dir = TempDir::new();
@@ -35,7 +57,7 @@ fn processes_outside_the_group_end_before_a_loss_is_reported() {
     fs::write(file("stubborn"), STUBBORN).unwrap();
     let ways: Vec<_> = WAYS.iter().map(|(_, start)| *start).collect();
     let script = format!("{}\necho $TENURE_TOKEN > $D/token; exec sleep 300", ways.join("\n"));
-    let run = Tenure::to("run").env("TENURE_SERVERS", servers);
+    let run = run.env("TENURE_SERVERS", servers);
     let run = run.env("D", dir.path().to_str().unwrap());
     let running = run.args(["--ttl", "10m", "--kill-after", "300ms", &key]).sh(&script).start();
     let pids: Vec<Pid> = WAYS.iter().map(|(name, _)| pid_in(&file(name))).collect();
