@@ -2,7 +2,7 @@
 
 use std::{error::Error as _, time::Duration};
 
-use tenure_core::{Backoff, Shown, script::Answer};
+use tenure_core::{Backoff, Shown, Timestamp, script::Answer};
 
 use super::{
     call::{GuardedCall, code_and_words},
@@ -24,6 +24,7 @@ pub(super) struct Delivery<'a> {
     /// An attempt of a commit is under way, or has ended without an answer.
     may_have_written: bool,
     has_missed_grant: bool,
+    began: Timestamp,
 }
 
 impl<'a> Delivery<'a> {
@@ -38,7 +39,7 @@ impl<'a> Delivery<'a> {
             deadline: now + call.time_limit(),
             needs_new_connection: false,
         };
-        Ok(Self { call, attempt, may_have_written: false, has_missed_grant: false })
+        Ok(Self { call, attempt, may_have_written: false, has_missed_grant: false, began: now })
     }
 
     /// Whether a server has applied the commit, or still may. Also true of a dropped [`Self::run`].
@@ -125,6 +126,10 @@ impl<'a> Delivery<'a> {
         match error.kind() {
             Kind::OutOfMemory | Kind::CannotSave | Kind::NoReplicas => false,
             Kind::Migrating | Kind::WrongNode => self.call.may_await_migration(),
+            // Others may have a connection, and wait for this caller's lock.
+            Kind::TooManyClients if !self.may_have_written => {
+                clock::now() < self.began + CLIENT_LIMIT_PATIENCE
+            }
             _ => error.is_retryable(),
         }
     }
@@ -170,6 +175,9 @@ impl<'a> Delivery<'a> {
 
 /// Leaves time for two more attempts within the shortest limit of a call.
 const FIRST_SILENCE_LIMIT: Duration = Duration::from_secs(1);
+
+/// Outlasts a burst of short connections.
+const CLIENT_LIMIT_PATIENCE: Duration = Duration::from_secs(1);
 
 /// The pauses of a link, so that data returns together with the locks.
 const MIN_PAUSE: Duration = Duration::from_millis(5);

@@ -4,7 +4,8 @@ use tenure::{data::cmd, error::GuardError};
 use tenure_world::{Instead, Task, Trouble, Value, World, timeout};
 
 use super::{
-    LOG, MOMENT, UNKNOWN, append, assert_unavailable, get, holder, is_data, replace_replies, setups,
+    LOG, MOMENT, NOT_WRITTEN, UNKNOWN, append, assert_unavailable, get, holder, is_data,
+    replace_replies, setups,
 };
 use crate::{LONG, in_each, lease::hold, ms, secs};
 
@@ -199,4 +200,55 @@ fn close_does_not_wait_for_a_call_that_has_outlived_its_guard() {
     world.finish(timeout(MOMENT, tenure::Client::clone(&alice).close())).unwrap().unwrap();
 
     assert_unavailable(world.finish(timeout(MOMENT, commit)).unwrap(), UNKNOWN);
+}
+
+#[test]
+fn a_call_gives_up_at_the_client_limit_unless_it_may_have_written() {
+    let world = World::new();
+    let server = world.server();
+    let alice = world.client("alice", &server.url());
+    let guard = hold(&world, &alice.lock("k").ttl(LONG));
+    server.set_trouble(Some(Trouble::TooManyClients));
+
+    let began = world.now();
+    assert_unavailable(world.finish(get(guard.data(), LOG)), "client limit");
+    assert_eq!((world.now() - began).as_secs(), 1);
+    assert_unavailable(world.finish(append(guard.data(), "refused")), NOT_WRITTEN);
+    assert_eq!((world.now() - began).as_secs(), 2);
+
+    server.set_trouble(None);
+    world.finish(append(guard.data(), "a")).unwrap();
+    server.set_trouble(Some(Trouble::TooManyClients));
+    replace_replies(&server, 1, Instead::HangUp);
+    let commit = world.start(append(guard.data(), "b"));
+    world.advance(secs(3));
+    server.set_trouble(None);
+    world.finish(commit).unwrap();
+    assert_eq!(server.get(LOG).unwrap(), "ab");
+}
+
+#[test]
+fn data_and_locks_share_the_news_that_evalsha_is_denied() {
+    let world = World::new();
+    let server = world.server();
+    let (_alice, guard) = holder(&world, &server.url(), LONG);
+    world.finish(guard.extend(LONG)).unwrap();
+    server.deny("evalsha");
+    drop(server.take_received());
+
+    // Both are refused before either has learned from the other.
+    let read = world.start(get(guard.data(), LOG));
+    world.finish(guard.extend(LONG)).unwrap();
+    world.finish(read).unwrap();
+    for _ in 0..10 {
+        world.finish(append(guard.data(), "b")).unwrap();
+    }
+    assert_eq!(server.take_received().into_iter().filter(is_data).count(), 12);
+
+    server.permit("evalsha");
+    world.advance(secs(6));
+    world.finish(guard.extend(LONG)).unwrap();
+    let by_digest = server.calls("evalsha");
+    world.finish(get(guard.data(), LOG)).unwrap();
+    assert_eq!(server.calls("evalsha"), by_digest + 1);
 }

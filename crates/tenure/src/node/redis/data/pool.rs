@@ -16,7 +16,7 @@ use super::{
 use crate::{
     clock,
     error::{NodeError, NodeErrorKind},
-    node::redis::{context::NodeContext, directory::Directory, server::Server},
+    node::redis::{context::NodeContext, directory::Directory, link::Form, server::Server},
     runtime::task,
 };
 
@@ -62,10 +62,8 @@ impl DataPool {
     pub(in crate::node::redis) async fn send(
         self: &Rc<Self>,
         attempt: DataAttempt,
+        form: Form,
     ) -> Result<DataReply, NodeError> {
-        if attempt.needs_new_connection {
-            self.replace_connections();
-        }
         let deadline = attempt.deadline;
         let is_sent = Rc::new(Cell::new(false));
         let (caller, answer) = oneshot::channel();
@@ -73,7 +71,7 @@ impl DataPool {
             attempt,
             caller,
             is_sent: Rc::clone(&is_sent),
-            needs_text: false,
+            form,
             has_large_reply: false,
         });
         self.dispatch();

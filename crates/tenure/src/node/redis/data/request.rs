@@ -12,7 +12,7 @@ use tokio::sync::oneshot;
 use crate::{
     error::{NodeError, NodeErrorKind, Remedy},
     node::redis::{
-        fault,
+        link::Form,
         resp::{self, Incoming, MAX_DATA_SIZE},
         server::Server,
     },
@@ -81,7 +81,7 @@ pub(super) struct QueuedAttempt {
     pub(super) caller: oneshot::Sender<Result<DataReply, NodeError>>,
     /// Whether a server may have the request. A caller that gives up reads this.
     pub(super) is_sent: Rc<Cell<bool>>,
-    pub(super) needs_text: bool,
+    pub(super) form: Form,
     pub(super) has_large_reply: bool,
 }
 
@@ -95,10 +95,9 @@ impl QueuedAttempt {
     }
 
     pub(super) fn encode(&self, out: &mut BytesMut, id: u64, is_alone: bool) {
-        let head = if self.needs_text {
-            ["EVAL", NUMBERED_GUARDED.text]
-        } else {
-            ["EVALSHA", NUMBERED_GUARDED.sha1]
+        let head = match self.form {
+            Form::Text => ["EVAL", NUMBERED_GUARDED.text],
+            Form::Sha1 => ["EVALSHA", NUMBERED_GUARDED.sha1],
         };
         let request = &self.attempt.request;
         out.reserve(head[1].len() + request.bytes.len() + 8 * FRAMING);
@@ -111,19 +110,14 @@ impl QueuedAttempt {
         put_number(out, if is_alone { MAX_DATA_SIZE } else { MAX_IN_BATCH });
     }
 
-    /// Gives the caller its reply, or returns an attempt that must be sent in another form.
+    /// Gives the caller its reply, or returns a read that must be sent again, alone.
     pub(super) fn settle(mut self, reply: DataReply, was_alone: bool) -> Option<Self> {
-        match &reply {
-            DataReply::TooLarge if !was_alone => self.has_large_reply = true,
-            DataReply::Failed { words, .. } if !self.needs_text && fault::lacks_script(words) => {
-                self.needs_text = true;
-            }
-            _ => {
-                // Sending fails if the caller has stopped waiting.
-                drop(self.caller.send(Ok(reply)));
-                return None;
-            }
+        if was_alone || !matches!(reply, DataReply::TooLarge) {
+            // Sending fails if the caller has stopped waiting.
+            drop(self.caller.send(Ok(reply)));
+            return None;
         }
+        self.has_large_reply = true;
         self.is_sent.set(false);
         Some(self)
     }

@@ -48,7 +48,7 @@ impl Feature {
 
 /// The form in which a script is sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Form {
+pub(in crate::node::redis) enum Form {
     /// By `EVAL`.
     Text,
     /// By `EVALSHA`.
@@ -225,7 +225,7 @@ impl ServerFacts {
         self.refuses_batches = true;
     }
 
-    pub(super) fn refused_form(&self) -> Option<Form> {
+    pub(in crate::node::redis) fn refused_form(&self) -> Option<Form> {
         self.refused_form.as_ref().map(|(form, _)| *form)
     }
 
@@ -239,9 +239,9 @@ impl ServerFacts {
         self.refused_form = Some((form, words));
     }
 
-    /// Returns the server's error for the refused form, and lets the next request try it again.
-    pub(super) fn take_refused_form(&mut self) -> Option<String> {
-        self.refused_form.take().map(|(_, words)| words)
+    /// If the other form was refused, returns that error, and lets the next request try it again.
+    pub(super) fn take_refusal_of_other(&mut self, form: Form) -> Option<String> {
+        self.refused_form.take_if(|(refused, _)| *refused != form).map(|(_, words)| words)
     }
 
     pub(super) fn opening(&self) -> Opening {

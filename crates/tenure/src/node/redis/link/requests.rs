@@ -179,7 +179,7 @@ impl OpenLink<'_> {
         words: String,
     ) -> Result<(), NodeError> {
         if form == Form::Sha1 && fault::is_noscript(&words) {
-            match self.link.facts.take_refused_form() {
+            match self.link.facts.take_refusal_of_other(form) {
                 None => self.send_again(request),
                 // Neither form works, so report the earlier refusal.
                 Some(earlier) => self.link.fail(request, self.link.server.refusal(&earlier)),
@@ -193,7 +193,9 @@ impl OpenLink<'_> {
             return Ok(());
         }
         // If the other form was refused too, the op fails, and the next one starts over.
-        if fault::refuses(&words, form.command()) && self.link.facts.take_refused_form().is_none() {
+        if fault::refuses(&words, form.command())
+            && self.link.facts.take_refusal_of_other(form).is_none()
+        {
             self.link.facts.refuse_form(self.now, form, words);
             self.send_again(request);
             return Ok(());

@@ -6,10 +6,13 @@ use tenure_core::topology::Redirection;
 
 use super::{Destination, RedisNode};
 use crate::{
+    clock,
     error::NodeError,
     node::redis::{
         data::{DataAttempt, DataReply},
         fault,
+        handle::LinkHandle,
+        link::{Form, LinkCommand},
     },
 };
 
@@ -25,7 +28,7 @@ impl RedisNode {
             let error = self.held_back.last_error().unwrap_or_else(|| self.why_unrouted());
             return Ok(DataReply::NotSent(error));
         };
-        let answer = link.data.send(attempt).await;
+        let answer = send(&link, attempt).await;
         match &answer {
             Ok(DataReply::Failed { words, error }) => {
                 let mut is_outdated = error.remedy().ends_connection();
@@ -49,4 +52,22 @@ impl RedisNode {
         }
         answer
     }
+}
+
+/// Sends the script by its SHA-1, or else as text. The link remembers a refusal of `EVALSHA`, since
+/// it has the same server and login.
+async fn send(link: &LinkHandle, attempt: DataAttempt) -> Result<DataReply, NodeError> {
+    if attempt.needs_new_connection {
+        link.data.replace_connections();
+    }
+    if link.read(|link| link.facts().refused_form()) != Some(Form::Sha1) {
+        let words = match link.data.send(attempt.clone(), Form::Sha1).await {
+            Ok(DataReply::Failed { words, .. }) if fault::lacks_script(&words) => words,
+            answer => return answer,
+        };
+        if fault::refuses(&words, "evalsha") {
+            link.command(LinkCommand::AvoidSha1(clock::now(), words));
+        }
+    }
+    link.data.send(attempt, Form::Text).await
 }
