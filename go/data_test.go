@@ -372,3 +372,71 @@ func TestCloseEndsACallForData(t *testing.T) {
 		w.check(time.Since(began) == 0, "the commit has waited for %v", time.Since(began))
 	})
 }
+
+func TestDataGivesUpAtTheClientLimitUnlessItMayHaveWritten(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		full := answering("hello", wire.Refusal("ERR max number of clients reached"))
+		s := w.seller()
+		w.pretend(full)
+		for _, call := range []func() error{s.read, s.deduct} {
+			began := time.Now()
+			err := call()
+			w.fails(err, ErrUnavailable)
+			w.mentions(err, "maxclients")
+			w.check(time.Since(began).Truncate(time.Second) == time.Second, "the call took %v", time.Since(began))
+		}
+
+		w.pretend(nil)
+		w.ok(s.read())
+		w.pretend(full)
+		s.set(first(wire.GuardedScript, always(loseReply)))
+		time.AfterFunc(3*time.Second, func() { w.pretend(nil) })
+		w.ok(s.deduct())
+		s.has(9)
+	})
+}
+
+func TestCallsShareTheOpenConnectionAtTheClientLimit(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		s := w.seller()
+		w.ok(s.read())
+		w.pretend(answering("hello", wire.Refusal("ERR max number of clients reached")))
+		s.setLatency(10 * time.Millisecond)
+		other := inBackground(s.read)
+		w.ok(s.read())
+		w.ok(<-other)
+	})
+}
+
+func TestDataRemembersThatEvalshaIsDenied(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		s := w.sellerAs(w.userWith(w.account("~* &* +@all -evalsha"), Options{TTL: ttl}))
+		for range 5 {
+			w.ok(s.read())
+			w.ok(s.deduct())
+		}
+		w.check(s.count(wire.GuardedScript) == 11, "ten calls took %d requests", s.count(wire.GuardedScript))
+	})
+}
+
+func TestAnIdleClientKeepsOneConnection(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		s := w.seller()
+		s.setLatency(10 * time.Millisecond)
+		for range 2 {
+			var calls []<-chan error
+			for range 5 {
+				other := s.user.Lock(w.key+randomHex(8), Options{})
+				calls = append(calls, inBackground(s.read))
+				calls = append(calls, inBackground(func() error { return w.hold(other).Release(w.Context()) }))
+			}
+			for _, call := range calls {
+				w.ok(<-call)
+			}
+			time.Sleep(2 * time.Minute)
+			w.check(s.connections.Load() >= 10, "%d connections have outlasted a pause", s.connections.Load())
+			time.Sleep(2 * time.Minute)
+			w.check(s.connections.Load() == 1, "%d connections are still open", s.connections.Load())
+		}
+	})
+}

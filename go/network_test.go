@@ -66,6 +66,8 @@ type network struct {
 	latency atomic.Int64
 	// isMuted says that nothing arrives over a subscription.
 	isMuted atomic.Bool
+	// connections counts the open ones.
+	connections atomic.Int64
 
 	mu      sync.Mutex
 	fault   fault
@@ -190,6 +192,8 @@ type delivery struct {
 }
 
 func (r *relay) serve() {
+	r.network.connections.Add(1)
+	defer r.network.connections.Add(-1)
 	// A pipe has no buffer, and a socket has one in each direction.
 	inbox := make(chan frame, 1000)
 	outbox := make(chan delivery, 1000)

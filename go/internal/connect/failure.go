@@ -62,6 +62,9 @@ func HasLoginEnded(err error) bool {
 	return errors.As(err, &failure) && failure.isOfOpenLink && isOfLogin(failure.cause)
 }
 
+// IsClientLimit reports whether a server has refused a connection, since it has reached its maxclients.
+func IsClientLimit(err error) bool { return says(err, "max number of clients") }
+
 // isOfLogin reports whether the reply to any command says that its connection is not logged in.
 func isOfLogin(err error) bool {
 	return err != nil && (redis.HasErrorPrefix(err, "NOAUTH") || redis.HasErrorPrefix(err, "WRONGPASS"))
@@ -80,7 +83,7 @@ func (l *Link) explain(ctx context.Context, err error) error {
 		return err
 	}
 	failure := &Failure{address: l.endpoint.options.Addr, diagnosis: found, cause: err, isOfOpenLink: l.hasServed.Load()}
-	if isLoginOutage(err) || says(err, "max number of clients") {
+	if isLoginOutage(err) || IsClientLimit(err) {
 		l.connector.wasDeferred.Store(true)
 	}
 	if failure.remedy == renew {
@@ -123,7 +126,7 @@ func (l *Link) ofReply(err error) diagnosis {
 	switch {
 	case isLoginOutage(err):
 		return diagnosis{"cannot check the login now", "try again later", wait}
-	case says(err, "max number of clients"):
+	case IsClientLimit(err):
 		return diagnosis{"has too many clients", "raise its maxclients, or close unused connections", wait}
 	case redis.HasErrorPrefix(err, "DENIED"):
 		return diagnosis{"is in protected mode", "give it a password, and set " + names, correct}

@@ -46,7 +46,8 @@ type connection struct {
 	node *node
 	era  int
 
-	isOpen bool
+	isOpen  bool
+	lastUse time.Time
 	// openingTime is that of about three round trips.
 	openingTime time.Duration
 	greeting    wire.Greeting
@@ -98,6 +99,16 @@ func (c *connection) checkRole(hello *redis.Cmd) error {
 		return wire.ReadOnly(c.node.address)
 	}
 	return nil
+}
+
+// needsTexts reports whether the server has recently refused EVALSHA.
+func (c *connection) needsTexts() bool { return time.Now().Before(c.nextEvalsha) }
+
+// learnFrom takes the error of a script, if any.
+func (c *connection) learnFrom(err error) {
+	if wire.LacksEvalsha(err) {
+		c.nextEvalsha = time.Now().Add(RefusedPause)
+	}
 }
 
 // tracer is an argument that notes when go-redis writes it. No error tells whether it got that far.

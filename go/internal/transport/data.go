@@ -19,12 +19,17 @@ import (
 func (t *Transport) SendData(ctx context.Context, call *wire.GuardedCall, mayResend func() bool) (any, error) {
 	attempt := dataAttempt{call: call, patience: firstDataPatience, mayResend: mayResend}
 	mayHaveWritten := false
+	clientLimitEnd := time.Now().Add(clientLimitPatience)
 	for pause := time.Duration(0); ; pause = min(2*pause+minResendPause, maxResendPause) {
 		value, err := t.tryData(ctx, attempt)
 		if err == nil || err == redis.Nil {
 			return value, err
 		}
 		mayHaveWritten = mayHaveWritten || call.IsCommit() && !hasRunNothing(err)
+		// Others may have a connection, and wait for this caller's lock.
+		if connect.IsClientLimit(err) && !mayHaveWritten && time.Now().After(clientLimitEnd) {
+			return nil, dataFailure(ctx, err, mayHaveWritten)
+		}
 		if ctx.Err() == nil && attempt.mayPassLater(err) {
 			t.directory.refresh()
 			if t.pause(ctx, pause) && mayResend() {
@@ -41,13 +46,15 @@ type dataAttempt struct {
 	call *wire.GuardedCall
 	// patience is how long the connection may be silent.
 	patience time.Duration
-	// isResend asks for a new connection, since the idle ones may have the same fault.
-	isResend  bool
-	mayResend func() bool
+	// needsNewConnection says that the idle ones may have the fault of the last copy.
+	needsNewConnection bool
+	isResend           bool
+	mayResend          func() bool
 }
 
 func (a dataAttempt) next(err error) dataAttempt {
 	a.isResend = true
+	a.needsNewConnection = !connect.IsClientLimit(err)
 	if errors.Is(err, errSilentData) {
 		// The server may only be slow.
 		a.patience *= 2
@@ -60,7 +67,7 @@ func (a dataAttempt) mayPassLater(err error) bool {
 	switch {
 	case errors.As(err, new(wire.MissingGrant)):
 		// An old connection may lead to a former primary.
-		return !a.isResend
+		return !a.needsNewConnection
 	case errors.As(err, new(wire.Rejection)), errors.As(err, new(wire.Migrating)):
 		return false
 	case OutcomeOf(err) == NotSent:
@@ -117,4 +124,6 @@ const (
 	firstDataPatience = time.Second
 	minResendPause    = 10 * time.Millisecond
 	maxResendPause    = 250 * time.Millisecond
+	// clientLimitPatience outlasts a burst of short connections.
+	clientLimitPatience = time.Second
 )

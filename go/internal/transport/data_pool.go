@@ -53,7 +53,7 @@ func (n *node) sendData(ctx context.Context, attempt dataAttempt) (any, error) {
 	case <-ctx.Done():
 		return nil, &Failure{Outcome: NotSent, Cause: ctx.Err()}
 	}
-	conn, err := n.takeForData(ctx, pool, attempt.isResend)
+	conn, err := n.takeForData(ctx, pool, attempt.needsNewConnection)
 	if err != nil {
 		return nil, &Failure{Outcome: NotSent, Cause: err}
 	}
@@ -69,7 +69,9 @@ func (n *node) sendData(ctx context.Context, attempt dataAttempt) (any, error) {
 func (n *node) giveBackData(pool *dataPool, conn *dataConnection) {
 	if conn.isOpen && !conn.isBroken {
 		n.mu.Lock()
+		conn.lastUse = time.Now()
 		pool.idle = append(pool.idle, conn)
+		n.planIdleCheck()
 		n.mu.Unlock()
 	} else {
 		conn.close()
@@ -176,7 +178,12 @@ func (c *dataConnection) Eval(ctx context.Context, text string, keys []string, a
 }
 
 func (c *dataConnection) EvalSha(ctx context.Context, hash string, keys []string, args ...any) *redis.Cmd {
-	return c.callScript(ctx, "evalsha", hash, keys, args)
+	if c.needsTexts() {
+		return c.Eval(ctx, wire.GuardedScript.Text, keys, args...)
+	}
+	command := c.callScript(ctx, "evalsha", hash, keys, args)
+	c.learnFrom(command.Err())
+	return command
 }
 
 func (c *dataConnection) callScript(ctx context.Context, verb, script string, keys []string, args []any) *redis.Cmd {

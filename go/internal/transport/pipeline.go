@@ -134,7 +134,7 @@ func (c *connection) newCall(r *request) *call {
 // a proxy, a text reaches only one of the servers.
 func (p pipeline) eval(ctx context.Context, calls []*call) {
 	for round := 0; round < 3 && len(calls) > 0; round++ {
-		onlyTexts := round == 2 || time.Now().Before(p.nextEvalsha)
+		onlyTexts := round == 2 || p.needsTexts()
 		isLoaded := map[*wire.Script]bool{}
 		for _, call := range calls {
 			call.number.text = strconv.FormatUint(p.node.transport.requests.Add(1), 10)
@@ -147,10 +147,8 @@ func (p pipeline) eval(ctx context.Context, calls []*call) {
 			if call.err == nil || !wire.IsRefusal(call.err) || call.request != nil && call.request.isOver() {
 				continue
 			}
-			if wire.LacksEvalsha(call.err) {
-				p.nextEvalsha = time.Now().Add(RefusedPause)
-				again = append(again, call)
-			} else if wire.LacksScript(call.err) {
+			p.learnFrom(call.err)
+			if wire.LacksEvalsha(call.err) || wire.LacksScript(call.err) {
 				again = append(again, call)
 			}
 		}

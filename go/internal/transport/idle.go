@@ -1,0 +1,46 @@
+package transport
+
+// A burst opens many connections, which count against the server's maxclients until they are closed.
+
+import (
+	"context"
+	"slices"
+	"time"
+)
+
+// planIdleCheck needs n.mu. The lanes keep one connection, so a client without further ones has no timer.
+func (n *node) planIdleCheck() {
+	hasSpare := len(n.idle) > 1 || n.data != nil && len(n.data.idle) > 0
+	if !hasSpare || n.isIdleCheckPlanned || n.ctx.Err() != nil {
+		return
+	}
+	n.isIdleCheckPlanned = true
+	if n.idleCheck != nil {
+		n.idleCheck.Reset(idleCheckInterval)
+		return
+	}
+	n.idleCheck = time.AfterFunc(idleCheckInterval, n.closeIdle)
+	context.AfterFunc(n.ctx, func() { n.idleCheck.Stop() })
+}
+
+// closeIdle relies on the order of both lists, which begin with the least recently used connection.
+func (n *node) closeIdle() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for len(n.idle) > 1 && time.Since(n.idle[0].lastUse) >= maxIdle {
+		n.idle[0].close()
+		n.idle = slices.Delete(n.idle, 0, 1)
+	}
+	for n.data != nil && len(n.data.idle) > 0 && time.Since(n.data.idle[0].lastUse) >= maxIdle {
+		n.data.idle[0].close()
+		n.data.idle = slices.Delete(n.data.idle, 0, 1)
+	}
+	n.isIdleCheckPlanned = false
+	n.planIdleCheck()
+}
+
+const (
+	// maxIdle is as in Rust: load balancers drop a connection in silence after four minutes or more.
+	maxIdle           = 3 * time.Minute
+	idleCheckInterval = 10 * time.Second
+)
