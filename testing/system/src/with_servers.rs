@@ -32,6 +32,9 @@ pub fn run(args: &[String]) -> Result<bool, Trouble> {
         [option] if option == "--open-quorum" => with_every_setup(&mut tests, true),
         [option] if option == "--frozen-clock" => {
             let server = frozen_server(ServerKind::any());
+            let quorum = smallest(Setup::Quorum(3)).kind(ServerKind::any()).start();
+            tenure::blocking::Client::connect(&quorum.url())?.open_new(MAX_TTL)?;
+            tests.env("TENURE_TEST_QUORUM_URL", quorum.url());
             passes(tests.env("TENURE_TEST_URL", server.url()))
         }
         _ => Err(USAGE.into()),

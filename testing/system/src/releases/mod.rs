@@ -63,10 +63,15 @@ fn check(filter: &str) -> Result<bool, Trouble> {
     let today = installed::command()?;
     let mut trials = Vec::new();
     for release in Release::checked() {
-        let old = Tool::new(release.commit, command(release.commit)?);
         for check in CHECKS.iter().filter(|check| (check.applies)(release)) {
-            let versions = Versions { release, old: old.clone(), today: today.clone() };
-            trials.push(Trial::test(format!("{} {}", release.commit, check.name), move || {
+            let name = format!("{} {}", release.commit, check.name);
+            // A release without a selected check need not be built.
+            if !name.contains(filter) {
+                continue;
+            }
+            let old = Tool::new(release.commit, command(release.commit)?);
+            let versions = Versions { release, old, today: today.clone() };
+            trials.push(Trial::test(name, move || {
                 (check.run)(&versions);
                 Ok(())
             }));

@@ -132,6 +132,19 @@ const SINCE_4E649D77: &[&str] = &[
 
 const SINCE_01336F27: &[&str] = &["tenure elect --value v k -- tenure status --json k"];
 
+const SINCE_74934F87: &[&str] = &[
+    // The worker prints only if the stop has spared it.
+    r#"mkfifo ready finish
+     echo 'trap "echo >&3; wait; exit 3" TERM; exec 3<>finish
+           (echo >ready; read line <&3; echo finished) & wait' >master
+     stop() { "$@" k -- sh master & read line <ready; kill $!; wait $!; echo $?; }
+     stop tenure run --single-child
+     stop tenure elect --single-child
+     stop tenure once --single-child --period p
+     stop env TENURE_SINGLE_CHILD=true tenure run
+     printf '[run]\nsingle-child = true' >settings; stop env TENURE_CONFIG=settings tenure run"#,
+];
+
 fn scripts(release: &Release) -> Vec<&'static str> {
     let mut scripts = FOR_ALL.to_vec();
     scripts.extend(if release.is_at_least("cb1315d") { SINCE_CB1315D } else { ONLY_FOR_7F74CE7 });
@@ -146,6 +159,9 @@ fn scripts(release: &Release) -> Vec<&'static str> {
     }
     if release.is_at_least("01336f27") {
         scripts.extend(SINCE_01336F27);
+    }
+    if release.is_at_least("74934f87") {
+        scripts.extend(SINCE_74934F87);
     }
     scripts
 }

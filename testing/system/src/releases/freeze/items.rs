@@ -150,6 +150,8 @@ impl ItemWriter<'_> {
             "function" => self.function("", &Value::Null, inner),
             "struct" => self.fields("", export, &inner["kind"]),
             "enum" => self.variants(export, inner),
+            // `by_hand.rs` implements it, which also notices a new method.
+            "trait" => self.add("", &format!("fn f<T: {}>() {{}}", self.path)),
             _ => panic!("{}: an unknown kind of item: {kind}", self.path),
         }
         for block in public_items(self.syntax.krate, &inner["impls"]) {

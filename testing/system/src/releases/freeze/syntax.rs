@@ -73,8 +73,12 @@ impl Syntax<'_> {
             _ => panic!("an unknown kind of argument: {arg}"),
         });
         let named = list(&args["constraints"]).iter().map(|named| {
-            let ty = self.ty(&named["binding"]["equality"]["type"]);
-            format!("{} = {ty}", text(&named["name"]))
+            let name = text(&named["name"]);
+            match tagged(&named["binding"]) {
+                ("equality", term) => format!("{name} = {}", self.ty(&term["type"])),
+                ("constraint", bounds) => format!("{name}: {}", self.bounds(bounds)),
+                _ => panic!("an unknown kind of constraint: {named}"),
+            }
         });
         name + &in_angles(&plain.chain(named).chain(more).collect::<Vec<_>>())
     }
@@ -111,15 +115,14 @@ impl Syntax<'_> {
     }
 
     fn bounds(&self, bounds: &Value) -> String {
-        each(bounds, " + ", |bound| match tagged(bound) {
+        // A returned `impl Trait` is checked as an argument, where `use<…>` is not allowed.
+        let kept = list(bounds).iter().filter(|bound| tagged(bound).0 != "use");
+        each(&kept.cloned().collect(), " + ", |bound| match tagged(bound) {
             ("trait_bound", bound) => {
                 let maybe = if bound["modifier"] == "maybe" { "?" } else { "" };
                 format!("{maybe}{}", self.path(&bound["trait"]))
             }
             ("outlives", lifetime) => text(lifetime).to_owned(),
-            ("use", captured) => {
-                format!("use<{}>", each(captured, ", ", |name| text(tagged(name).1).to_owned()))
-            }
             _ => panic!("an unknown kind of bound: {bound}"),
         })
     }
