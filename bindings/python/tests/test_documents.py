@@ -56,6 +56,20 @@ def test_the_guide_and_the_reference_run_and_reach_each_print(url, tmp_path):
     assert "2 passed" in printed
 
 
+def test_mypy_accepts_the_recipes_and_finds_a_commit_without_await(tmp_path):
+    pages = ["docs/fencing.md", "docs/recipes.md", "docs/migrating.md", "README.md"]
+    # The views for Django and FastAPI need the models of an application.
+    recipes = [code for page in pages for code in snippets(page) if "Item" not in code]
+    code = "\n".join(["import redis", "r = redis.Redis()", *recipes])
+    (tmp_path / "printed.py").write_text(code)
+    forgetful = code.replace("await guard.data.commit", "guard.data.commit")
+    (tmp_path / "forgetful.py").write_text(forgetful)
+    command = [sys.executable, "-m", "mypy", "printed.py", "forgetful.py"]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True)
+    errors = re.findall(r"^(\w+)\.py:\d+: error: .*\[(.*)\]$", done.stdout, re.MULTILINE)
+    assert errors == [("forgetful", "unused-coroutine")], done.stdout + done.stderr
+
+
 def test_the_recipe_for_owners_names(url, key):
     page = {}
     exec(snippets("docs/migration-tables.md")[0].replace(PRINTED_ADDRESS, url), page)
@@ -100,6 +114,7 @@ def test_a_holder_keeps_its_lock_while_cloud_tokens_expire(url, server, key):
         ("docs/fencing.md", "docs/zh-CN/fencing.md"),
         ("docs/python-reference.md", "docs/zh-CN/python-reference.md"),
         ("docs/recipes.md", "docs/zh-CN/recipes.md"),
+        ("docs/migrating.md", "docs/zh-CN/migrating.md"),
         ("docs/migration-tables.md", "docs/zh-CN/migration-tables.md"),
         ("README.md", "README.zh-CN.md"),
     ],

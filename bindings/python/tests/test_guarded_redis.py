@@ -238,7 +238,7 @@ async def test_a_cluster_needs_one_slot(shop, key):
         apart = next(one for one in [b"a", b"b"] if redis.crc.key_slot(one) != slot)
         # The second lock is not in the cluster, so only redis-py can object.
         for holder in [guard, await shop.guard()]:
-            with pytest.raises(tenure.Invalid, match=r"slot.*hash tag"):
+            with pytest.raises(tenure.Invalid, match=r"slot.*hash tag.*#renaming-a-lock"):
                 await shop.commit(holder, r, lambda tx: tx.decr(key).set(apart, 1))
         assert await shop.api.done(r.get(key)) == b"9"
 
@@ -259,7 +259,9 @@ async def test_a_sharding_proxy_needs_the_hash_tag(shop, key):
         r = await shop.redis(url, protocol=2, driver_info=None)
         await shop.api.done(r.set(key, 10))
         shop.lock_key = f"lock:{key}"
-        await shop.assert_refuses(await shop.guard(address), r, tenure.Invalid, "proxy.*hash tag")
+        await shop.assert_refuses(
+            await shop.guard(address), r, tenure.Invalid, "proxy.*hash tag.*#renaming-a-lock"
+        )
         assert await shop.api.done(r.get(key)) == b"10"
 
 

@@ -4,6 +4,7 @@ import asyncio
 import inspect
 import json
 import logging
+import os
 import re
 import signal
 import threading
@@ -30,6 +31,7 @@ from support.waits import in_thread
 ROOT = Path(__file__).parents[3]
 PRINTED_ADDRESS = "redis://127.0.0.1:6379"
 BUYERS = 4
+READMES = ["README.md", "README.zh-CN.md", "bindings/python/README.md"]
 
 
 def snippets(*pages):
@@ -104,7 +106,17 @@ def test_the_printed_table_is_the_constant():
         assert f"```sql\n{tenure.FENCE_TABLE}\n```" in (ROOT / page).read_text(encoding="utf-8")
 
 
-@pytest.mark.parametrize("page", ["README.md", "bindings/python/README.md"])
+@pytest.mark.parametrize("page", READMES)
+def test_the_readme_runs_at_an_empty_server_and_says_what_to_store(page, programs, url, r):
+    code = "\n".join(snippets(page)).replace(PRINTED_ADDRESS, url)
+    advice = programs.python("-c", code).finish()[-1]
+    assert not r.exists("stock:7")
+    r.execute_command(*advice.partition("redis-cli ")[2].split())
+    programs.python("-c", code).finish()
+    assert r.get("stock:7") == b"4"
+
+
+@pytest.mark.parametrize("page", READMES)
 def test_the_readme_deducts_stock_and_stops_at_zero(page, programs, url, r):
     code = "\n".join(snippets(page)).replace(PRINTED_ADDRESS, url)
     r.set("stock:7", 2)
@@ -122,6 +134,49 @@ def test_the_recipe_for_redis_sells_exactly_the_stock(blocking, r):
     r.set("stock:7", 100)
     assert sales_of(twice(recipe("deduct_in_redis", client=blocking))) == 100
     assert (r.get("stock:7"), r.scard("{stock:7}:orders")) == (b"0", 100)
+
+
+async def test_the_recipe_for_asyncio_stores_each_sale_that_it_confirms(aio, r):
+    r.set("stock:7", 10)
+    deduct = recipe("deduct_in_asyncio")
+    # The second round repeats each order.
+    for _ in range(2):
+        answers = await asyncio.gather(*(deduct(aio, str(order)) for order in range(12)))
+        confirmed = {b"%d" % order for order, is_sold in enumerate(answers) if is_sold}
+        assert (len(confirmed), r.get("stock:7")) == (10, b"0")
+        assert r.smembers("{stock:7}:orders") == confirmed
+
+
+@pytest.mark.parametrize("page", ["docs/acl.md", "docs/zh-CN/acl.md"])
+def test_the_printed_user_sells_only_with_the_prefix_and_may_remove_an_order(page, url, r, user):
+    text = (ROOT / page).read_text(encoding="utf-8")
+    rules = re.search(r"ACL SETUSER app (.*?)```", text, re.DOTALL)[1].split()
+    r.execute_command("ACL", "SETUSER", user, "reset", *rules)
+    r.set("stock:7", 2)
+    options = OPTIONS | {"username": user, "password": "password"}
+    with tenure.Client(url, **options) as client, pytest.raises(tenure.Error, match="permission"):
+        recipe("deduct_in_redis", client=client)("a")
+    with tenure.Client(url, prefix="lock:", **options) as client:
+        assert recipe("deduct_in_redis", client=client)("b")
+        with client.lock("{stock:7}:lock").acquire() as guard:
+            guard.data.commit([("SREM", "{stock:7}:orders", "b")])
+    assert (r.get("stock:7"), r.scard("{stock:7}:orders")) == (b"1", 0)
+
+
+@pytest.mark.parametrize("setup", ["URL", "CLUSTER_URL", "SENTINEL_URL", "TWEMPROXY_URL"])
+def test_the_recipe_for_renaming_excludes_both_names_and_commits(setup, key):
+    page = {"tenure": tenure}
+    exec(snippets("docs/migrating.md")[0], page)
+    address = os.environ[f"TENURE_TEST_{setup}"]
+    with (
+        tenure.Client(address, **OPTIONS) as client,
+        tenure.Client(address, **OPTIONS) as rival,
+        page["both_locks"](client, key) as guard,
+    ):
+        assert rival.lock(f"stock-lock:{key}").try_acquire() is None
+        assert rival.lock(f"{{stock:{key}}}:lock").try_acquire() is None
+        guard.data.commit([("SET", f"stock:{key}", 9)])
+        assert guard.data.read("GET", f"stock:{key}") == b"9"
 
 
 @pytest.mark.parametrize("error", [tenure.Lost, tenure.Unavailable])
@@ -346,6 +401,21 @@ def test_a_leader_begins_a_new_term_after_an_unknown_commit(blocking, r):
         recipe("lead", client=blocking)("us", stopping, publish)
     assert published == [b"a", b"a", b"b"]
     assert terms[0] != terms[1] == terms[2]
+
+
+def test_a_leader_removes_no_event_that_it_has_not_published(blocking, r):
+    r.rpush("outbox", "a")
+    published = []
+
+    def publish(event):
+        published.append(event)
+        if event == b"a":
+            # As if a failover had lost this event, and a producer had added the next.
+            r.lset("outbox", 0, "b")
+
+    stopping = SimpleNamespace(is_set=lambda: not r.exists("outbox"))
+    recipe("lead", client=blocking)("us", stopping, publish)
+    assert published == [b"a", b"b"]
 
 
 def test_of_200_callers_of_a_cache_only_one_takes_the_lock(blocking, r, key):

@@ -46,5 +46,6 @@ pub(super) async fn check_placement(leases: &Leases, data: &[Vec<u8>]) -> Result
     leases.check().map(drop)
 }
 
-pub(super) const ONE_TAG: &str =
-    "give the lock and the data one hash tag, as in \"{stock:7}:lock\" and \"stock:7\"";
+pub(super) const ONE_TAG: &str = "give the lock and the data one hash tag, as in \
+    \"{stock:7}:lock\" and \"stock:7\"; adding a tag renames a lock, so if it is in use, follow \
+    docs/migrating.md#renaming-a-lock";
