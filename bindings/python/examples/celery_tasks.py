@@ -5,7 +5,8 @@
     celery --app celery_tasks call celery_tasks.deposit --args '["alice", 5]'
     celery --app celery_tasks call celery_tasks.send_statement --args '["alice"]'
 
-The worker logs the result of each task.
+The worker logs the result of each task. If REDIS_URL names a cluster, give Celery a single server
+in CELERY_BROKER_URL and CELERY_RESULT_BACKEND.
 """
 
 import os
@@ -25,7 +26,8 @@ locks = tenure.Client(URL, prefix="lock:")
 
 # After Busy or Refused nothing is written, so a retry is safe. After other errors it may not be.
 @app.task(autoretry_for=(tenure.Busy, tenure.Refused), retry_backoff=True)
-@locks.locked("account:{account}", wait=10, max_hold=60)
+# The doubled braces make the balance's key the hash tag, as a cluster or a proxy needs.
+@locks.locked("{{balance:{account}}}:lock", wait=10, max_hold=60)
 def deposit(account: str, amount: int) -> int:
     """Reads and writes a balance, while other deposits to this account wait."""
     guard = tenure.current_guard()
@@ -39,7 +41,7 @@ def deposit(account: str, amount: int) -> int:
 def send_statement(account: str) -> str:
     """Sends one statement a month, however often the task is delivered."""
     monthly = tenure.Period.cron("0 0 1 * *", "UTC", retries=2)
-    run = locks.lock(f"statement:{account}", max_hold=600).once(monthly)
+    run = locks.lock(f"{{balance:{account}}}:statement", max_hold=600).once(monthly)
     if isinstance(run, tenure.Skipped):
         return f"skipped: {run.reason}"
     with run:

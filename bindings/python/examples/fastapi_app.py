@@ -33,7 +33,8 @@ app = FastAPI(lifespan=lifespan)
 async def book(request: Request, seat: str, guest: str) -> dict[str, str | int]:
     """Books a free seat. If the lease is lost, the block is cancelled and raises Lost."""
     locks: tenure.asyncio.Client = request.state.locks
-    async with locks.lock(f"seat:{seat}", max_hold=30).acquire(wait=10) as guard:
+    # The booking's key is the lock's hash tag, as a cluster or a proxy needs.
+    async with locks.lock(f"{{booking:{seat}}}:lock", max_hold=30).acquire(wait=10) as guard:
         # The bookings are in the same database as the locks.
         booked_for = await guard.data.read("GET", f"booking:{seat}", decode=True)
         if booked_for is None:

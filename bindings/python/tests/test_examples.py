@@ -1,4 +1,4 @@
-"""The examples work under a real Celery worker and a real uvicorn."""
+"""The examples work under a real Celery worker and a real uvicorn, also at a cluster."""
 
 import os
 import socket
@@ -8,14 +8,19 @@ from pathlib import Path
 import httpx
 import pytest
 
-from support import PATIENCE
+import tenure
+from support import OPTIONS, PATIENCE
 
 EXAMPLES = Path(__file__).parents[1] / "examples"
 
 
-@pytest.fixture(autouse=True)
-def _settings_of_the_examples(monkeypatch, url):
-    monkeypatch.setenv("REDIS_URL", url)
+@pytest.fixture(autouse=True, params=["TENURE_TEST_URL", "TENURE_TEST_CLUSTER_URL"])
+def _settings_of_the_examples(request, monkeypatch, url):
+    address = os.environ[request.param]
+    monkeypatch.setenv("REDIS_URL", address)
+    if address != url:
+        monkeypatch.setenv("CELERY_BROKER_URL", url)
+        monkeypatch.setenv("CELERY_RESULT_BACKEND", url)
     monkeypatch.setenv("PYTHONPATH", str(EXAMPLES), prepend=os.pathsep)
 
 
@@ -61,13 +66,12 @@ def test_the_fastapi_example_completes_a_booking_that_lost_its_lease(programs, k
     def program(seat):
         from unittest.mock import patch
 
-        import redis
         from fastapi.testclient import TestClient
         from fastapi_app import URL, app
 
         async def lose_lease(*_, **__):
-            with redis.Redis.from_url(URL) as r:
-                r.delete(f"lock:seat:{seat}")
+            with tenure.Client(URL, **OPTIONS) as operator:
+                operator.lock(f"lock:{{booking:{seat}}}:lock").force_release()
 
         with TestClient(app) as http:
             with patch("fastapi_app.charge", lose_lease):
