@@ -46,10 +46,25 @@ export function settingsOfRedis(
     return { address, options };
   }
   const keyPrefix = Buffer.from(key("keyPrefix", copiedPrefix));
+  if (keyPrefix.length > 0 && all.some(ignoresKeyPrefix)) {
+    // Programs may have locks and data under that prefix, so it still applies.
+    process.emitWarning(
+      "this version of node-redis ignores keyPrefix, but tenure applies it, so guard.data uses " +
+        "other keys than that client; remove keyPrefix, put it at the start of fromRedis's " +
+        "`prefix` to keep the names of the locks, and move any data that is stored under it",
+      { code: "TENURE_KEY_PREFIX_IGNORED" },
+    );
+  }
   if (own.prefix !== undefined) {
     options.prefix = Buffer.concat([keyPrefix, Buffer.from(key("prefix", own.prefix))]);
   }
   return { address, options, keyPrefix };
+}
+
+/** node-redis 4 and 5 keep the unknown option. A client that applies it has `_keyPrefix`. */
+function ignoresKeyPrefix(redis: unknown): boolean {
+  const client = fields(redis);
+  return typeof client.isOpen === "boolean" && !isSet(fields(client._self)._keyPrefix);
 }
 
 function throwRefusal(options: Fields): void {

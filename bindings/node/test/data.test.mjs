@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { Worker } from "node:worker_threads";
 
 import { Redis } from "ioredis";
-import { createClient } from "redis";
+import { createClient, createCluster } from "redis";
 import { Client } from "tenure";
 
 import { run, scriptOf } from "./support/programs.mjs";
@@ -205,6 +205,38 @@ test("permits, quorums and memory:// have no data", async (t) => {
   await ofQuorum.run((guard) => assertAllFail(guard.data, stock, invalid(/quorum/)));
   const permit = connect(t).semaphore(uniqueKey(), 2).permit();
   await permit.run((guard) => assertAllFail(guard.data, stock, invalid(/permit holders/)));
+});
+
+test("a keyPrefix that node-redis ignores still applies, with one warning", async (t) => {
+  const { mock } = t.mock.method(process, "emitWarning", () => undefined);
+  const keyPrefix = "app:";
+  function likeVersion5(options) {
+    const redis = createClient(options);
+    Object.defineProperty(redis._self, "_keyPrefix", { value: undefined });
+    return redis;
+  }
+  for (const redis of [
+    createClient({ url, keyPrefix }),
+    createClient({ url, keyPrefix }).withTypeMapping({}),
+    createCluster({ rootNodes: [{ url }], keyPrefix }),
+    new Redis(url, { keyPrefix, lazyConnect: true }),
+    { url, keyPrefix },
+    likeVersion5({ url }),
+    likeVersion5({ url, keyPrefix: "" }),
+  ]) {
+    await Client.fromRedis(redis).close();
+  }
+  assert.equal(mock.callCount(), 0);
+
+  const client = Client.fromRedis(likeVersion5({ url, keyPrefix }), OPTIONS);
+  t.after(() => client.close({ force: true }));
+  const stock = uniqueKey();
+  await client.lock(uniqueKey()).run(({ data }) => data.commit([["SET", stock, 9]]));
+  assert.equal(await server.get(keyPrefix + stock), "9");
+  assert.equal(mock.callCount(), 1);
+  const [message, { code }] = mock.calls[0].arguments;
+  assert.match(message, /remove keyPrefix/);
+  assert.equal(code, "TENURE_KEY_PREFIX_IGNORED");
 });
 
 for (const [name, open] of [

@@ -184,7 +184,7 @@ test("a mock is refused, and the error names memory://", () => {
     { get: call, set: call },
     new (class RedisMock {})(),
   ]) {
-    assert.throws(() => Client.fromRedis(mock), /memory:\/\//);
+    assert.throws(() => Client.fromRedis(mock), /memory:\/\/.*real server.*#testing/);
   }
 });
 

@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 from . import _arguments
 from ._errors import Invalid
+from ._log import logger
 
 _EXAMPLE = '[("SET", key, 9)]'
 
@@ -70,6 +71,21 @@ class Codec(NamedTuple):
         # Not a TypeError: `guard.read` and `guard.commit` raise `Invalid` for the same values.
         found = type(word).__name__
         raise Invalid(f"{name}: each argument must be a str, bytes, an int or a float, not {found}")
+
+
+class WarningCodec(Codec):
+    """For an address with ``decode_responses``. Programs may rely on bytes, so it only warns."""
+
+    _has_warned = False
+
+    def decodes(self, decode: bool | None) -> bool:
+        if decode is None and not self._has_warned:
+            self._has_warned = True
+            logger.warning(
+                "guard.data.read returns bytes, since decode_responses has no effect in an "
+                "address; pass decode=True to read for text, or decode=False to keep the bytes"
+            )
+        return super().decodes(decode)
 
 
 DEFAULT = Codec()

@@ -38,7 +38,8 @@ _REMEDIES = {
 }
 
 _ADVICE = (
-    "give tenure.Client an address, such as redis-cluster://…, or memory:// in a test with a mock"
+    "give tenure.Client an address, such as redis-cluster://…; instead of a mock, use memory:// "
+    "for locks, or a real server for guard.data (docs/python.md#testing-without-a-server)"
 )
 
 # A user with `nopass` accepts any password, and tenure sends no empty one.

@@ -10,7 +10,7 @@ from urllib.parse import quote
 
 from . import _arguments, _credentials, _native, _redis_py
 from ._arguments import Key, Options, OptionsWithWait
-from ._codec import DEFAULT, Codec
+from ._codec import DEFAULT, Codec, WarningCodec
 from ._credentials import Credentials
 from ._errors import Invalid
 from ._pickling import Shared
@@ -19,9 +19,13 @@ from ._typing import Self, Unpack
 # Between two addresses in the engine's form. Other commas belong to an address.
 _SEPARATOR = re.compile(r",(?=[a-z+-]+://|local:(?:,|$))")
 
+# The engine accepts this parameter of redis-py, and drops it from the address.
+_ASKS_FOR_TEXT = re.compile(r"[?&]decode[_-]?responses=(?!(false|no|0)\b)\w", re.IGNORECASE)
+
 
 class ClientBase(Shared):
     _codec = DEFAULT
+    _address_asks_for_text = False
 
     def __init__(
         self,
@@ -80,6 +84,7 @@ class ClientBase(Shared):
         self._sentinel_login = _sentinel_login(sentinel_username, sentinel_password)
         self._prefix = _arguments.encoded("prefix", prefix)
         self._options = _arguments.lock_options({}, options)
+        self._address_asks_for_text = any(map(_ASKS_FOR_TEXT.search, addresses))
         self._open(_addresses(",".join(addresses), password_file, parameters))
 
     @classmethod
@@ -149,6 +154,8 @@ class ClientBase(Shared):
     def _open(self, addresses: str) -> None:
         login = self._sentinel_login
         self._native = _native.Client(addresses, self._prefix, self._credentials, login)
+        if self._address_asks_for_text:
+            self._codec = WarningCodec()
 
     def _lock(self, key: Key, options: Options) -> _native.Lock:
         settings = _arguments.lock_options(self._options, options)

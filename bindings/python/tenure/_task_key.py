@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import gc
 import inspect
 import re
@@ -16,6 +17,7 @@ from uuid import UUID
 from . import _arguments, _wrappers
 from ._arguments import Key
 from ._errors import Invalid
+from ._log import logger
 
 TaskKey: TypeAlias = Key | Callable[..., Key]
 
@@ -51,6 +53,8 @@ class KeyMaker:
                 raise Invalid(
                     f"key: the function has no parameter for {{{min(unknown)}}}; {_BRACES}"
                 )
+            if field := _field_with_own_width(key):
+                _warn_of_width(key, field)
         self._check = _wrappers.insert_check(function) if self._names else None
 
     def key(self, args: tuple[object, ...], kwargs: dict[str, object]) -> Key:
@@ -172,3 +176,23 @@ def _parameters_in(template: str) -> set[str]:
             names.add(re.split(r"[.\[]", field)[0])
             names |= _parameters_in(spec or "")
     return names
+
+
+def _field_with_own_width(template: str) -> str | None:
+    """Finds a field such as ``{account:{account}}``, which was meant as a hash tag."""
+    for _, field, spec, _ in _FORMATTER.parse(template):
+        if spec and (field in _parameters_in(spec) or f"{{{field}}}" in spec):
+            return f"{{{field}:{spec}}}"
+    return None
+
+
+# Once for each template. It is no error, since callers that share it do exclude each other.
+@functools.lru_cache
+def _warn_of_width(template: str, field: str) -> None:
+    logger.warning(
+        "locked: in the key %r, %s pads a value to its own width; for a hash tag, write {%s}, "
+        "but that renames the lock, so follow docs/migrating.md#renaming-a-lock",
+        template,
+        field,
+        field,
+    )

@@ -178,6 +178,22 @@ def test_stable_keys_are_those_of_format(blocking, key):
         assert key_of(order) == template.format(order=order, width=9)
 
 
+@pytest.mark.parametrize("field", ["order", "order.real"])
+def test_a_field_that_is_its_own_width_keeps_its_key_and_warns_once(blocking, key, caplog, field):
+    def key_of(template):
+        return blocking.locked(key + template)(lambda order: tenure.current_guard().key)(7)
+
+    mistaken = "{order:{" + field + "}}"
+    doubled = "{" + mistaken + "}"
+    assert key_of(doubled) == key + "{order:7}"
+    assert key_of("{order.real:{order.denominator}}") == key + "7"
+    assert "width" not in caplog.text
+    assert [key_of(mistaken), key_of(mistaken)] == [key + "      7"] * 2
+    (warning,) = [message for message in caplog.messages if "width" in message]
+    assert doubled in warning
+    assert "renames the lock" in warning
+
+
 async def test_only_the_own_busy_lock_skips_a_call(blocking, aio, rival, key):
     work = blocking.locked(key, skip_if_busy=True)(plain)
     async_work = aio.locked(key, skip_if_busy=True)(coroutine)

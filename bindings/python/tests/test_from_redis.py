@@ -180,7 +180,7 @@ def test_a_mock_is_refused_and_the_error_names_memory():
 
     fake = redis.Redis(connection_pool=redis.ConnectionPool(FakeConnection))
     for theirs in [mock.MagicMock(), mock.create_autospec(redis.Redis, instance=True), fake]:
-        with pytest.raises((TypeError, tenure.Invalid), match="memory://"):
+        with pytest.raises((TypeError, tenure.Invalid), match=r"memory://.*real server.*#testing"):
             tenure.Client.from_redis(theirs)
 
 

@@ -4,7 +4,9 @@ import { invalid } from "../errors.js";
 
 export type Fields = Record<string, unknown>;
 
-export const FOR_MOCKS = 'in a test with a mock, use `new Client("memory://")`';
+export const FOR_MOCKS =
+  'instead of a mock, use `new Client("memory://")` for locks, or a real server for guard.data ' +
+  "(docs/node.md#testing-without-a-server)";
 
 export function fields(value: unknown): Fields {
   return typeof value === "object" && value !== null ? (value as Fields) : {};
