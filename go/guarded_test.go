@@ -354,6 +354,7 @@ func TestAPossibleProxyNeedsAHashTag(t *testing.T) {
 			untagged := w.hold(u.Lock(w.key+":lock", Options{TTL: ttl}))
 			s.rejects(untagged, "no common hash tag", ErrInvalid)
 			s.rejects(untagged, reason, ErrInvalid)
+			s.rejects(untagged, "#renaming-a-lock", ErrInvalid)
 			w.ok(s.sell(w.Context(), w.hold(u.lock)))
 		})
 	}

@@ -31,8 +31,7 @@ func checkDataClient(rdb redis.UniversalClient) error {
 type misplaced struct{ first, other, why string }
 
 func (m misplaced) Error() string {
-	const renaming = "adding a tag renames a lock, so if it is in use, follow docs/migrating.md#renaming-a-lock"
-	return fmt.Sprintf("%.200q and %.200q %s; %s; %s", m.first, m.other, m.why, wire.HashTagAdvice, renaming)
+	return fmt.Sprintf("%.200q and %.200q %s; %s", m.first, m.other, m.why, wire.HashTagAdvice)
 }
 
 // checkPlacement returns [misplaced] unless all keys are on one server. After any other error, that is

@@ -200,4 +200,5 @@ const maxCommands = 10_000
 const ReceiptTTL = 2 * time.Minute
 
 // HashTagAdvice ends the errors about keys on several servers.
-const HashTagAdvice = "give all keys one hash tag, as with the lock {stock:7}:lock for the data stock:7"
+const HashTagAdvice = "give all keys one hash tag, as with the lock {stock:7}:lock for the data stock:7; " +
+	"adding a tag renames a lock, so if it is in use, follow docs/migrating.md#renaming-a-lock"

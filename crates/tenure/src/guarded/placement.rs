@@ -12,7 +12,8 @@ pub(super) async fn check_placement(leases: &Leases, data: &[Vec<u8>]) -> Result
         let Some(engine) = lease.engine().upgrade() else { break };
         if !engine.has_one_primary() {
             let reason = "read and commit need the lock and the data on one Redis primary, which a \
-                          quorum, the embedded store and memory:// are not; use fence for SQL";
+                          quorum, the embedded store and memory:// are not; in a test, use a real \
+                          server, and for data in SQL, use fence";
             return Err(invalid(lock, reason));
         }
         let locks = leases.all().iter().map(|other| other.key().as_bytes());
