@@ -64,7 +64,9 @@ func (q *Quorum) newClaim(ctx context.Context, terms wire.Checked) *claim {
 func (c *claim) askForVotes(limit time.Duration, replies chan<- *reply) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	// A grant until then counts like those of the majority, which are taken to keep their keys for so short a time.
+	// A slow server may grant the key after a majority has made the claim a lease. If it does so by inTime, it counts for
+	// renewals at once, since we assume that the majority has not lost its keys so soon. After that, a rival might have
+	// held the lock in between, so the key counts only once a majority has confirmed a later renewal.
 	inTime := now() + min(max(c.terms.TTL/20, 50*time.Millisecond), time.Second)
 	record := func(r reply) {
 		if r.key == vote.Ours && (!c.isHeld || now() <= inTime) {
