@@ -51,16 +51,20 @@ func (s *session) beginRound(ctx context.Context, request wire.Acquire, limit ti
 func (r *round) settle(ctx context.Context) bool {
 	var graceEnd, splitEnd <-chan time.Time
 	// Half of an even number of servers rule the attempt out, but do not show whether the lock has a holder.
-	for r.attempt.Outcome == vote.Pending || r.isSplit() && r.isEarly() {
+	for r.attempt.Outcome == vote.Pending || r.isSplit() && r.isEarly() || r.awaitsMajority() {
 		if server := r.attempt.NextToConfirm(); server >= 0 {
 			r.confirm(server)
 			continue
+		}
+		if r.closedRefusals() > 0 && r.possibleVotes() < r.needed {
+			// Further refusals would not make the lock busy.
+			return true
 		}
 		// A confirmation, or another round, would take about as long as this round has.
 		if graceEnd == nil && r.attempt.IsInGrace() {
 			graceEnd = time.After(now() - r.sent)
 		}
-		if !r.isSplit() {
+		if !r.isSplit() || r.awaitsMajority() {
 			splitEnd = nil
 		} else if splitEnd == nil {
 			// Behind a key that stays, the waits grow until a slow server can decide. Behind a rival, they shrink.
@@ -85,6 +89,36 @@ func (r *round) settle(ctx context.Context) bool {
 // isEarly reports whether fewer than a majority have voted.
 func (r *round) isEarly() bool {
 	return r.attempt.Grants()+len(r.refusals) < r.needed && slices.Contains(r.votes, nil)
+}
+
+// awaitsMajority reports whether the missing answers must show if a refusal means contention or an outage. Beside two
+// failed servers of five, for example, one grant and one refusal rule the attempt out before a majority has voted.
+func (r *round) awaitsMajority() bool {
+	isUnclear := r.attempt.Outcome == vote.Unknown && len(r.refusals) > 0 || r.closedRefusals() > 0
+	return isUnclear && r.validVotes() < r.needed && r.possibleVotes() >= r.needed
+}
+
+// possibleVotes is the most that validVotes can become.
+func (r *round) possibleVotes() int {
+	possible := r.validVotes()
+	for _, answer := range r.votes {
+		if answer == nil {
+			possible++
+		}
+	}
+	return possible
+}
+
+// validVotes counts the grants and refusals of servers that are not closed.
+func (r *round) validVotes() int { return r.attempt.Grants() + len(r.refusals) - r.closedRefusals() }
+
+func (r *round) closedRefusals() (count int) {
+	for _, refusal := range r.refusals {
+		if closure(refusal.Ballot, r.maxTTL) != nil {
+			count++
+		}
+	}
+	return count
 }
 
 func (r *round) confirm(server int) {
@@ -156,7 +190,10 @@ func (r *round) rivalsAge() time.Duration {
 // undecided says why each server has given no vote.
 func (r *round) undecided() error {
 	for _, refusal := range r.refusals {
-		refusal.err = errors.New("its key belongs to " + wire.HolderOf(refusal.Holder))
+		refusal.err = closure(refusal.Ballot, r.maxTTL)
+		if refusal.err == nil {
+			refusal.err = errors.New("its key belongs to " + wire.HolderOf(refusal.Holder))
+		}
 		r.failures = append(r.failures, refusal)
 	}
 	if server := slices.Index(r.votes, nil); server >= 0 && r.attempt.Outcome == vote.Pending {
@@ -165,10 +202,16 @@ func (r *round) undecided() error {
 	return r.noMajority(r.failures)
 }
 
-func (r *round) busy() (transport.Result, error) {
+// refused is the result of a round that other keys have kept from a majority.
+func (r *round) refused() (transport.Result, error) {
 	r.answers.Add(1)
 	// The key that ends first, so that data at a minority does not make the lock's key bad input.
 	first := slices.MinFunc(r.refusals, func(one, other reply) int { return cmp.Compare(millisLeft(one), millisLeft(other)) })
+	isData := first.Kind == wire.WrongType || first.MillisLeft < 0 && wire.LooksLikeData(first.Holder)
+	// A closed server sets the key for a rival too, although that rival cannot get the lock.
+	if !isData && r.closedRefusals() > 0 && r.validVotes() < r.needed {
+		return transport.Result{}, r.undecided()
+	}
 	return transport.Result{Answer: first.Answer}, nil
 }
 

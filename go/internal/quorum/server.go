@@ -49,8 +49,8 @@ func (r reply) state() vote.State {
 }
 
 // read judges the result of a request, and records what that shows about the server.
-func (q *Quorum) read(index int, result transport.Result, err error) reply {
-	s := q.servers[index]
+func (c *claim) read(index int, result transport.Result, err error) reply {
+	s := c.servers[index]
 	r := reply{Answer: result.Answer, server: index, key: vote.Unknown, err: err}
 	if outcome := transport.OutcomeOf(err); outcome == transport.NotSent || outcome == transport.Unknown {
 		outage := err
@@ -63,19 +63,19 @@ func (q *Quorum) read(index int, result transport.Result, err error) reply {
 		s.clockLead.Store(r.Ballot.Clock - now().Microseconds())
 	}
 	if err == nil {
-		r.key, r.err = judge(result.Answer)
+		r.key, r.err = judge(result.Answer, c.terms.MaxTTL)
 	}
-	if r.err != nil && q.closed.Err() == nil && isDue(&s.nextWarning, warningInterval) {
+	if r.err != nil && c.closed.Err() == nil && isDue(&s.nextWarning, warningInterval) {
 		// A handler may block, and this goroutine delivers other answers too.
 		go s.Logger.Warn("tenure: a server of the quorum gives no vote", "server", s.address, "error", r.err)
 	}
 	return r
 }
 
-func judge(answer wire.Answer) (vote.State, error) {
+func judge(answer wire.Answer, maxTTL time.Duration) (vote.State, error) {
 	switch answer.Kind {
 	case wire.Granted, wire.Renewed:
-		return vote.Ours, closure(answer.Ballot)
+		return vote.Ours, closure(answer.Ballot, maxTTL)
 	case wire.Released, wire.AlreadyReleased:
 		return vote.Ours, nil
 	case wire.Gone, wire.Free:
@@ -92,15 +92,19 @@ func judge(answer wire.Answer) (vote.State, error) {
 }
 
 // closure says why a server's marker forbids its vote.
-func closure(ballot *wire.Ballot) error {
-	const closed = "%s; it will grant locks in %.1f s, or at once after `%s`, if nobody holds a lock that it may have forgotten"
+func closure(ballot *wire.Ballot, maxTTL time.Duration) error {
+	const closed = "%s; it will grant locks in %.1f s, or at once after %s, if nobody holds a lock that it may have forgotten"
 	switch ballot.Marker {
 	case wire.MarkerEligible:
 		return nil
 	case wire.MarkerNew:
-		return fmt.Errorf(closed, "it is new, or its data was deleted", ballot.ClosedFor.Seconds(), "tenure init")
+		command := "`tenure init`"
+		if maxTTL > initMaxTTL {
+			command += " (`tenure init --reopen` if it grants shorter locks)"
+		}
+		return fmt.Errorf(closed, "it is new, or its data was deleted", ballot.ClosedFor.Seconds(), command)
 	case wire.MarkerChanged:
-		return fmt.Errorf(closed, "its data may have been reloaded or replaced", ballot.ClosedFor.Seconds(), "tenure init --reopen")
+		return fmt.Errorf(closed, "its data may have been reloaded or replaced", ballot.ClosedFor.Seconds(), "`tenure init --reopen`")
 	case wire.MarkerHidden:
 		return permanent{"scripts need the command INFO, which shows whether the server has restarted"}
 	default:
@@ -170,6 +174,8 @@ func (p permanent) Error() string   { return p.text }
 func (permanent) IsPermanent() bool { return true }
 
 const (
+	// initMaxTTL is the default of `tenure init --max-ttl`. That command skips a server that already grants such locks.
+	initMaxTTL = 30 * time.Second
 	// probeInterval is how soon a busy client notices that a server is back.
 	probeInterval   = 100 * time.Millisecond
 	warningInterval = time.Minute

@@ -70,7 +70,7 @@ func (s *session) acquire(ctx context.Context, request wire.Acquire, limit time.
 		// An older key belongs to a holder or a dead client, since a rival would have undone its vote within a few round trips.
 		isFinal := !r.isSplit() || r.rivalsAge() > min(max(longestTrip, 4*(now()-r.sent)), limit)
 		if isFinal && r.attempt.Outcome == vote.Taken {
-			return r.busy()
+			return r.refused()
 		}
 		if isFinal || now()-began >= limit && rounds >= minRounds {
 			return transport.Result{}, r.undecided()
@@ -80,7 +80,7 @@ func (s *session) acquire(ctx context.Context, request wire.Acquire, limit time.
 		select {
 		case <-time.After(rand.N(window)):
 		case <-ctx.Done():
-			return r.busy()
+			return r.refused()
 		case <-s.closing.Done():
 			return transport.Result{}, transport.ErrLeft
 		}

@@ -129,7 +129,7 @@ impl<'a> Round<'a> {
             }
             let outcome = self.attempt.outcome();
             let has_unreachable = self.requests.iter().any(|node| node.unreachable.is_some());
-            let is_short = has_unreachable || outcome.is_some();
+            let is_short = has_unreachable || matches!(outcome, Some(Outcome::Unknown { .. }));
             match outcome {
                 // Waiting a moment longer tells the error about missing servers which of them work.
                 Some(Outcome::Unknown { .. })
@@ -137,6 +137,8 @@ impl<'a> Round<'a> {
                 Some(Outcome::Acquired(fencing_token)) => {
                     return AttemptResult::Acquired(fencing_token);
                 }
+                // The missing votes show whether this is contention or an outage.
+                Some(Outcome::Held(_)) if self.lacks_voters() && self.may_get_voters() => {}
                 Some(Outcome::Held(held)) => return self.held(held),
                 Some(Outcome::Unknown { .. } | Outcome::TooLate) => return self.unknown(),
                 None => {}
@@ -189,10 +191,32 @@ impl<'a> Round<'a> {
         let rival = refusals.clone().next()?;
         let granted = self.voters.ids().filter(|id| self.attempt.holds(*id)).count();
         let needed = self.voters.quorum().needed();
-        if granted >= needed || granted + refusals.count() < needed {
+        if granted >= needed || granted + refusals.count() < needed || self.lacks_voters() {
             return None;
         }
         states.iter().any(|state| state.vote().is_none()).then_some(rival)
+    }
+
+    /// Whether an ineligible node has refused, and no majority of eligible ones has voted. Such a
+    /// node sets the key for a rival too, although that rival cannot get the lock.
+    fn lacks_voters(&self) -> bool {
+        let mut nodes = self.requests.iter().zip(self.attempt.node_states());
+        let has_ineligible_refuser = nodes.any(|(node, state)| {
+            node.ineligible.is_some() && matches!(state.vote(), Some(Vote::Refused { .. }))
+        });
+        let has_voted = |state: &NodeState| !matches!(state.vote(), None | Some(Vote::Unknown));
+        has_ineligible_refuser && !self.has_eligible_majority(has_voted)
+    }
+
+    /// Whether a majority of eligible nodes may have voted once all have answered.
+    fn may_get_voters(&self) -> bool {
+        self.has_eligible_majority(|state| !matches!(state.vote(), Some(Vote::Unknown)))
+    }
+
+    fn has_eligible_majority(&self, is_one: impl Fn(&NodeState) -> bool) -> bool {
+        let nodes = self.requests.iter().zip(self.attempt.node_states());
+        let eligible = nodes.filter(|(node, state)| node.ineligible.is_none() && is_one(state));
+        eligible.count() >= self.voters.quorum().needed()
     }
 
     /// The nodes that have not answered yet, and were not known to be unreachable.
@@ -212,8 +236,11 @@ impl<'a> Round<'a> {
         let mut found = self.attempt.node_states().iter().filter_map(found);
         let quorum = self.voters.quorum();
         // It is not a lock only if no majority is possible without these nodes.
-        let found = found.nth(quorum.nodes() - quorum.needed());
-        found.map_or(AttemptResult::Held(held), AttemptResult::NotALock)
+        match found.nth(quorum.nodes() - quorum.needed()) {
+            Some(found) => AttemptResult::NotALock(found),
+            None if self.lacks_voters() => self.unknown(),
+            None => AttemptResult::Held(held),
+        }
     }
 
     /// The result if the outcome is unknown, with the failure of each node.
@@ -229,7 +256,12 @@ impl<'a> Round<'a> {
             granted += usize::from(self.attempt.holds(id));
             let last_error = request.last_error.as_ref().or(request.unreachable.as_ref()).cloned();
             match node_state.vote() {
-                Some(Vote::Refused { held, .. }) => refused.push(held.clone()),
+                Some(Vote::Refused { held, .. }) => {
+                    refused.push(held.clone());
+                    if self.lacks_voters() {
+                        failed.extend(request.ineligible.clone());
+                    }
+                }
                 Some(Vote::Granted(_)) => failed.extend(last_error),
                 Some(Vote::Unknown) | None => failed.push(last_error.unwrap_or_else(|| {
                     if is_over {

@@ -16,6 +16,7 @@ mod outage;
 mod procedures;
 mod release;
 mod repair;
+mod shared;
 mod tombstones;
 mod undone;
 mod unreachable;
