@@ -135,7 +135,7 @@ const ROOTS: [&str; 8] =
 const EXTENSIONS: [&str; 4] = ["rs", "md", "lua", "sh"];
 
 /// Other crates, and names that belong to them or to the system.
-const FOREIGN: [&str; 12] = [
+const FOREIGN: [&str; 13] = [
     "std",
     "core",
     "tokio",
@@ -143,6 +143,7 @@ const FOREIGN: [&str; 12] = [
     "libc",
     "smol",
     "CLOCK_BOOTTIME",
+    "CONFIG_PROC_CHILDREN",
     "FD_CLOFORK",
     "MultiplexedConnection",
     "CARGO_TARGET_DIR",
