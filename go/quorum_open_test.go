@@ -165,3 +165,18 @@ func TestANewQuorumSaysWhyItGrantsNothingAndForHowLong(t *testing.T) {
 		w.refused(u.Lock(w.key, Options{TTL: time.Minute}), ErrUnavailable)
 	})
 }
+
+func TestAServerThatMovesDuringARoundHasOneVote(t *testing.T) {
+	onQuorum(t, 3, func(w *quorumWorld) {
+		u := w.connectedUser()
+		u.to[2].setDown(true)
+		u.to[1].set(first(wire.CheckedAcquire, func(command) verdict {
+			// Server 0 has voted by then. The repeated request reaches it at its new address.
+			time.Sleep(time.Millisecond)
+			u.to[0].setDown(true)
+			u.to[1].misleadOnce(w.sockets[0])
+			return loseReply
+		}))
+		w.mentions(w.refused(u.lock, ErrUnavailable), "the same server as")
+	})
+}

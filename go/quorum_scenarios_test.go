@@ -185,3 +185,17 @@ func (s *quorumScenario) expectCalls(ctx context.Context, call func(*Lock, conte
 	s.check(strings.Join(found, " ") == want, "got %v: %v", found, s.results)
 	time.Sleep(time.Second)
 }
+
+// The Rust engine lacks this: it remembers the server of an address until another one answers there.
+func TestServersVoteAfterMovingEvenIfAnOldAddressStaysSilent(t *testing.T) {
+	for minority := range serverStates {
+		t.Run(minority, func(t *testing.T) {
+			onQuorum(t, 3, func(w *quorumWorld) {
+				s := newQuorumScenario(w, minority)
+				s.run("client 0")
+				s.run("addresses 1 2 0")
+				s.run("expect waits 5: acquired")
+			})
+		})
+	}
+}

@@ -25,6 +25,8 @@ type claim struct {
 	terms     wire.Checked
 	places    []place
 	placement vote.Placement
+	// byRunID has the server through whose address each process has first answered.
+	byRunID map[string]int
 	// expiry is until when a majority has the key, by the lease clock.
 	expiry time.Duration
 	// longestTTL is the longest that a server was asked for.
@@ -55,6 +57,7 @@ func (q *Quorum) newClaim(ctx context.Context, terms wire.Checked) *claim {
 		terms:      terms,
 		places:     make([]place, len(q.servers)),
 		placement:  vote.NewPlacement(len(q.servers)),
+		byRunID:    map[string]int{},
 		expiry:     now() + terms.TTL,
 		longestTTL: terms.TTL,
 	}
@@ -134,9 +137,9 @@ func (c *claim) ask(server int, request wire.Checked, limit time.Duration, done 
 		}
 		p.isBusy = true
 		s.Send(c.values, request, limit, func(result transport.Result, err error) {
-			r := c.read(server, result, err)
 			c.mu.Lock()
 			defer c.mu.Unlock()
+			r := c.read(server, result, err)
 			if outcome := transport.OutcomeOf(err); request.Step == wire.CheckedAcquire && outcome != transport.NotSent {
 				p.mayArrive = p.mayArrive || outcome == transport.Unknown || result.WasResent
 				// A script that was refused may have run in part.

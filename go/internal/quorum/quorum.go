@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -13,7 +12,6 @@ import (
 	"example.com/tenure/internal/task"
 	"example.com/tenure/internal/transport"
 	"example.com/tenure/internal/vote"
-	"example.com/tenure/internal/wire"
 )
 
 // ServerConfig describes one server, which has one address.
@@ -28,8 +26,6 @@ type ServerConfig struct {
 type Quorum struct {
 	servers []*server
 	needed  int
-	// byRunID has the first *server that has reached each server process.
-	byRunID sync.Map
 	answers atomic.Uint64
 
 	// releases are the first requests of releases and undos at servers that work.
@@ -45,22 +41,11 @@ func New(configs []ServerConfig) *Quorum {
 	q.closed, q.endClose = context.WithCancel(context.Background())
 	for _, config := range configs {
 		s := &server{address: config.Addrs[0], database: config.Database, isDurable: config.IsDurable}
-		config.Admit = func(runID string) error { return q.admit(s, runID) }
+		config.IsVoter = true
 		s.Transport = transport.New(config.Config)
 		q.servers = append(q.servers, s)
 	}
 	return q
-}
-
-// admit keeps a server with two addresses from voting twice.
-func (q *Quorum) admit(s *server, runID string) error {
-	if runID == "" {
-		return wire.Misconfigured("it hides its run ID, so it could vote twice; connect to the server without a proxy")
-	}
-	if first, _ := q.byRunID.LoadOrStore(runID, s); first != s {
-		return wire.Misconfigured("it is the same server as " + first.(*server).address + "; list each server once")
-	}
-	return nil
 }
 
 // NewSession is for a lock that no client takes with a longer TTL than maxTTL.

@@ -16,6 +16,8 @@ type ending struct {
 	began   time.Duration
 	// firstReplies gives the caller its result.
 	firstReplies tally
+	// byRunID has the server through whose address each process has first confirmed the release.
+	byRunID map[string]int
 	// freed is closed once the number of cleared servers is a majority.
 	cleared int
 	freed   chan struct{}
@@ -66,6 +68,7 @@ func (c *claim) end(request wire.Release, done callback) {
 		request:      request,
 		began:        now(),
 		firstReplies: c.newTally(wire.Released, wire.Free, done),
+		byRunID:      map[string]int{},
 		freed:        make(chan struct{}),
 	}
 	for i, s := range c.servers {
@@ -89,13 +92,13 @@ func (c *claim) clear(server int, pause time.Duration, done func(reply)) {
 		return
 	}
 	c.servers[server].Release(c.values, c.releaseAt(server), func(result transport.Result, err error) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
 		r := c.read(server, result, err)
 		if result.WasResent {
 			// The first copy may have released the key, so this answer shows no loss.
 			r.key = vote.Ours
 		}
-		c.mu.Lock()
-		defer c.mu.Unlock()
 		done(r)
 		if err == nil || !c.mayRemain(server, err) {
 			c.recordCleared()

@@ -48,7 +48,7 @@ func (r reply) state() vote.State {
 	return r.key
 }
 
-// read judges the result of a request, and records what that shows about the server.
+// read judges the result of a request, and records what that shows about the server. It needs c.mu.
 func (c *claim) read(index int, result transport.Result, err error) reply {
 	s := c.servers[index]
 	r := reply{Answer: result.Answer, server: index, key: vote.Unknown, err: err}
@@ -64,10 +64,32 @@ func (c *claim) read(index int, result transport.Result, err error) reply {
 	}
 	if err == nil {
 		r.key, r.err = judge(result.Answer, c.terms.MaxTTL)
+		r = c.countOnce(r, result.RunID)
 	}
 	if r.err != nil && c.closed.Err() == nil && isDue(&s.nextWarning, warningInterval) {
 		// A handler may block, and this goroutine delivers other answers too.
 		go s.Logger.Warn("tenure: a server of the quorum gives no vote", "server", s.address, "error", r.err)
+	}
+	return r
+}
+
+// countOnce keeps a server process with two addresses from voting twice. Only the claim remembers which address has
+// led to a process, since addresses can move.
+func (c *claim) countOnce(r reply, runID string) reply {
+	counted := c.byRunID
+	if r.Ballot == nil {
+		// A release goes to all addresses, and only the first to arrive finds the key.
+		if r.key != vote.Ours {
+			return r
+		}
+		counted = c.ending.byRunID
+	}
+	first, isKnown := counted[runID]
+	if !isKnown {
+		counted[runID] = r.server
+	} else if first != r.server {
+		r.key = vote.Unknown
+		r.err = wire.Misconfigured("it is the same server as " + c.servers[first].address + "; list each server once")
 	}
 	return r
 }

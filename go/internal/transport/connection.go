@@ -51,6 +51,8 @@ type connection struct {
 	// openingTime is that of about three round trips.
 	openingTime time.Duration
 	greeting    wire.Greeting
+	// runID is set only for a server of a quorum.
+	runID string
 	// proven has the scripts that have found the permissions for a lease.
 	proven      map[*wire.Script]bool
 	isOneServer bool

@@ -71,6 +71,7 @@ func (c *connection) send(requests []*request) []*call {
 		if err != nil {
 			calls = append(calls, &call{request: r, err: err})
 		} else if r.enqueue(now) {
+			r.runID = c.runID
 			calls = append(calls, c.newCall(r))
 		}
 	}

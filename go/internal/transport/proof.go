@@ -12,7 +12,7 @@ import (
 
 // recognize checks that a primary's address has not gone to a stranger, which would grant held locks.
 func (d *directory) recognize(ctx context.Context, c *connection) error {
-	if d.transport.Admit != nil {
+	if d.transport.IsVoter {
 		return d.recognizeVoter(ctx, c)
 	}
 	if d.only != nil {
@@ -54,5 +54,9 @@ func (d *directory) recognizeVoter(ctx context.Context, c *connection) error {
 	if err := info.Err(); err != nil {
 		return fmt.Errorf("a quorum needs the command INFO: %w", err)
 	}
-	return d.transport.Admit(wire.ReadRunID(info.Val()))
+	c.runID = wire.ReadRunID(info.Val())
+	if c.runID == "" {
+		return wire.Misconfigured("it hides its run ID, so it could vote twice; connect to the server without a proxy")
+	}
+	return nil
 }

@@ -31,6 +31,7 @@ type request struct {
 	// Only the pipeline that has the request uses these.
 	hasFailed, isAsking bool
 	redirections        int
+	runID               string
 	// routedAt and pause limit the wait for a migration.
 	routedAt time.Time
 	pause    time.Duration
@@ -59,6 +60,8 @@ type Result struct {
 	Copies int
 	// WasResent says that an earlier copy got no answer. That copy may have run, or may still arrive.
 	WasResent bool
+	// RunID identifies the process that has answered for a server of a quorum.
+	RunID string
 	// Delay is how long a quorum has spent on split votes before it asked for this grant.
 	Delay time.Duration
 }
@@ -213,7 +216,7 @@ func (r *request) result() (Result, error) {
 	if r.err != nil {
 		return Result{}, r.err
 	}
-	return Result{Answer: *r.answer, Copies: r.sends, WasResent: r.wasResent}, nil
+	return Result{Answer: *r.answer, Copies: r.sends, WasResent: r.wasResent, RunID: r.runID}, nil
 }
 
 // settle reports whether it is the first to end the request.

@@ -33,8 +33,8 @@ type Config struct {
 	OnNewPrimary func()
 	// IsInUse reports whether the client holds a lease or waits for one, and so must follow a failover.
 	IsInUse func() bool
-	// Admit is set for a server of a quorum. It may refuse a new connection by the server's run ID, which may be empty.
-	Admit func(runID string) error
+	// IsVoter is set for a server of a quorum, whose results have its run ID.
+	IsVoter bool
 }
 
 // Transport has the connections of one client.
