@@ -225,6 +225,10 @@ impl Leftovers {
         end: CommandEnd,
         signal: i32,
     ) -> Vec<i32> {
+        // Its exit code would hide that a background writer was cut short.
+        if end == CommandEnd::Status(0) {
+            return Vec::new();
+        }
         // They come last, since a draining script may still use its tunnel, and then stop it itself.
         let is_draining = |one: &ProcessInfo| {
             let has_got_stop =

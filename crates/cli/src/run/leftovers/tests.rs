@@ -89,6 +89,8 @@ table! {
         Check("11 ignores, 21", "HUP 21, wait");
     no_leader_after_a_trap: Running("10 catches", "21 catches, 31, 41 blocks"), Forward(SIGTERM),
         Exit(7), Check("21, 31, 41 blocks", "TERM 31, wait");
+    no_leader_after_a_success: Running("10 catches", "21"), Forward(SIGTERM), Exit(0),
+        Check("21", "wait");
     no_leader_after_an_exit_trap: Running("10 catches", "21, 22<21 catches, 31"), Forward(SIGTERM),
         Die(SIGTERM), Check("21, 22<21, 31", "TERM 31, wait");
     no_leader_after_sigwait: Running("10", "21 catches"), Forward(SIGTERM), Exit(143),
@@ -104,7 +106,7 @@ table! {
     no_leader_after_ctrl_c: WitnessedCtrlC, Die(SIGINT), Check("21", "wait");
     no_leader_in_a_shared_group: SharedGroup, Running("10", "21"), Forward(SIGINT), Die(SIGINT),
         Check("21", "wait");
-    no_leader_in_a_draining_unit: Service, Running("10 catches", "21"), Forward(SIGTERM), Exit(0),
+    no_leader_in_a_draining_unit: Service, Running("10 catches", "21"), Forward(SIGTERM), Exit(7),
         Check("21", "wait");
     no_leader_with_kill_mode_mixed: Service, Running("10", "21"), Forward(SIGTERM), Die(SIGTERM),
         Check("21", "TERM 21, wait");
@@ -134,7 +136,7 @@ fn play(steps: &[Step]) {
             Receive(signal) => leftovers.record_signal(signal),
             Running(command, others) => running = (command, others),
             Forward(signal) => {
-                forward(&mut leftovers, signal, running.0, &snapshot(running.1, shares_group))
+                forward(&mut leftovers, signal, running.0, &snapshot(running.1, shares_group));
             }
             Further(signal) => leftovers.record_further_signal(signal),
             WitnessedCtrlC => witnessed += 1,
