@@ -408,6 +408,25 @@ func TestCallsShareTheOpenConnectionAtTheClientLimit(t *testing.T) {
 	})
 }
 
+func TestIdleConnectionsMakeRoomForDataAtTheClientLimit(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		s := w.seller()
+		s.setLatency(10 * time.Millisecond)
+		for range 5 {
+			w.wait(w.Context(), s.user.Lock(w.key+randomHex(8), Options{}))
+		}
+		time.Sleep(time.Second)
+		limit := s.connections.Load()
+		w.pretend(func(_ string, c command) any {
+			if c[0] == "hello" && s.connections.Load() > limit {
+				return wire.Refusal("ERR max number of clients reached")
+			}
+			return nil
+		})
+		w.ok(s.deduct())
+	})
+}
+
 func TestDataRemembersThatEvalshaIsDenied(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		s := w.sellerAs(w.userWith(w.account("~* &* +@all -evalsha"), Options{TTL: ttl}))

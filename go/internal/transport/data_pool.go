@@ -55,6 +55,9 @@ func (n *node) sendData(ctx context.Context, attempt dataAttempt) (any, error) {
 	}
 	conn, err := n.takeForData(ctx, pool, attempt.needsNewConnection)
 	if err != nil {
+		if connect.IsClientLimit(err) {
+			n.closeSpare()
+		}
 		return nil, &Failure{Outcome: NotSent, Cause: err}
 	}
 	defer n.giveBackData(pool, conn)

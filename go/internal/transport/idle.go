@@ -27,16 +27,28 @@ func (n *node) planIdleCheck() {
 func (n *node) closeIdle() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for len(n.idle) > 1 && time.Since(n.idle[0].lastUse) >= maxIdle {
-		n.idle[0].close()
-		n.idle = slices.Delete(n.idle, 0, 1)
-	}
+	n.closeLanesUnusedFor(maxIdle)
 	for n.data != nil && len(n.data.idle) > 0 && time.Since(n.data.idle[0].lastUse) >= maxIdle {
 		n.data.idle[0].close()
 		n.data.idle = slices.Delete(n.data.idle, 0, 1)
 	}
 	n.isIdleCheckPlanned = false
 	n.planIdleCheck()
+}
+
+// closeSpare makes room for data at a server that has reached its client limit. A holder cannot finish without that.
+func (n *node) closeSpare() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.closeLanesUnusedFor(0)
+}
+
+// closeLanesUnusedFor needs n.mu, and keeps one idle connection.
+func (n *node) closeLanesUnusedFor(span time.Duration) {
+	for len(n.idle) > 1 && time.Since(n.idle[0].lastUse) >= span {
+		n.idle[0].close()
+		n.idle = slices.Delete(n.idle, 0, 1)
+	}
 }
 
 const (
