@@ -9,6 +9,11 @@
 //! slot's owner, which may be outdated. It confirms the commit at that server and no other: it
 //! touches the receipt, and then sends `WAIT` on the same connection.
 //!
+//! Over its own connections, the client also sends `WAIT` behind the commit, wherever that runs, and
+//! touches the receipt only if that `WAIT` fails. It sends the commit again after a refusal such as
+//! `NOSCRIPT`, or after a lost reply. A copy that is refused or finds its receipt writes nothing, so
+//! a `WAIT` behind it succeeds at once, and the client must ignore that.
+//!
 //! # What must hold
 //!
 //! A commit that was reported as successful is in the data that survives
@@ -16,7 +21,7 @@
 //!
 //! # What is not modelled
 //!
-//! Other holders and repeated requests, which `guarded.rs` has. A second failover.
+//! Other holders and delayed requests, which `guarded.rs` has. A second failover.
 
 use crate::{
     Kind, Limits, Report, Violation, print::print_fields, search::search_world, world::World,
@@ -48,6 +53,10 @@ pub enum ConfirmationFlaw {
     AnyOwner,
     /// The client also follows `ASK` to the target of a migration, as a renewal does.
     FollowsAsk,
+    /// The client trusts the `WAIT` behind a copy although an earlier copy may have run.
+    TrustsResend,
+    /// The client keeps the answer to the `WAIT` behind a refused copy.
+    KeepsFirstAnswer,
 }
 
 /// What the promise excludes.
@@ -79,6 +88,10 @@ struct ConfirmationState {
     caller: CommitProgress,
     /// The owner that the client has noted before the commit.
     noted: Option<usize>,
+    /// Whether the reply to a copy was lost.
+    may_have_run: bool,
+    /// Whether a `WAIT` has succeeded behind a refused copy.
+    has_empty_answer: bool,
 }
 
 #[derive(Clone, Debug, Hash)]
@@ -113,6 +126,11 @@ enum SlotRole {
 enum CommitProgress {
     Holding,
     Committed,
+    /// The commit's exchange, whose `WAIT` succeeds once this server's replica is at this position.
+    Exchanging {
+        server: usize,
+        position: usize,
+    },
     /// `WAIT` returns once this server's replica has reached this position.
     Waiting {
         server: usize,
@@ -132,6 +150,11 @@ enum SlotKey {
 enum ConfirmationStep {
     NoteOwner { server: usize },
     Commit { server: usize },
+    Refuse,
+    LoseReply,
+    FindReceipt { server: usize },
+    WaitBehindCommitReturns,
+    WaitBehindCommitFails,
     Touch { server: usize },
     WaitReturns,
     Replicate { server: usize },
@@ -150,7 +173,14 @@ impl World for ConfirmationModel {
         let source = ReplicatedServer::with(granted, SlotRole::Owner);
         let target = ReplicatedServer::with(SlotKeys::default(), SlotRole::Stranger);
         let caller = CommitProgress::Holding;
-        ConfirmationState { servers: vec![source, target], primaries: [0, 1], caller, noted: None }
+        ConfirmationState {
+            servers: vec![source, target],
+            primaries: [0, 1],
+            caller,
+            noted: None,
+            may_have_run: false,
+            has_empty_answer: false,
+        }
     }
 
     fn steps(&self, state: &ConfirmationState, steps: &mut Vec<ConfirmationStep>) {
@@ -181,8 +211,19 @@ impl World for ConfirmationModel {
             ConfirmationStep::Commit { server } => {
                 let keys = SlotKeys { has_lock: true, has_receipt: true, data: Some(true) };
                 state.servers[server].history.push(keys);
-                state.caller = CommitProgress::Committed;
+                let position = state.servers[server].history.len() - 1;
+                state.caller = CommitProgress::Exchanging { server, position };
             }
+            ConfirmationStep::Refuse => state.has_empty_answer = true,
+            ConfirmationStep::LoseReply => {
+                state.may_have_run = true;
+                state.caller = CommitProgress::Holding;
+            }
+            ConfirmationStep::FindReceipt { server } => {
+                state.caller = CommitProgress::Exchanging { server, position: 0 };
+            }
+            ConfirmationStep::WaitBehindCommitReturns => state.caller = self.judge(state, true),
+            ConfirmationStep::WaitBehindCommitFails => state.caller = self.judge(state, false),
             ConfirmationStep::Touch { server } => state.caller = self.touch(state, server),
             ConfirmationStep::WaitReturns => state.caller = CommitProgress::Acknowledged,
             ConfirmationStep::Replicate { server } => state.servers[server].replicated += 1,
@@ -226,11 +267,22 @@ impl ConfirmationModel {
                 CommitProgress::Holding if state.noted.is_none() && may_be_noted => {
                     steps.push(ConfirmationStep::NoteOwner { server });
                 }
+                CommitProgress::Holding if keys.has_receipt => {
+                    steps.push(ConfirmationStep::FindReceipt { server });
+                }
                 // The receipt is a new key, so a migrating slot runs no commit.
                 CommitProgress::Holding
                     if state.noted.is_some() && data.role == SlotRole::Owner && keys.has_lock =>
                 {
-                    steps.push(ConfirmationStep::Commit { server });
+                    steps.extend([ConfirmationStep::Commit { server }, ConfirmationStep::Refuse]);
+                }
+                CommitProgress::Exchanging { server: asked, position } if asked == server => {
+                    steps.push(ConfirmationStep::LoseReply);
+                    // This step also stands for the user's own client, which sends no `WAIT`.
+                    steps.push(ConfirmationStep::WaitBehindCommitFails);
+                    if data.replicated >= position {
+                        steps.push(ConfirmationStep::WaitBehindCommitReturns);
+                    }
                 }
                 CommitProgress::Committed if self.confirms(data, state.noted == Some(server)) => {
                     steps.push(ConfirmationStep::Touch { server });
@@ -243,6 +295,17 @@ impl ConfirmationModel {
                 _ => {}
             }
         }
+    }
+
+    /// What the client concludes from the `WAIT` behind its commit.
+    fn judge(&self, state: &ConfirmationState, has_succeeded: bool) -> CommitProgress {
+        let is_confirmed = match self.config.flaw {
+            Some(ConfirmationFlaw::TrustsResend) => has_succeeded,
+            _ if state.may_have_run => false,
+            Some(ConfirmationFlaw::KeepsFirstAnswer) => has_succeeded || state.has_empty_answer,
+            _ => has_succeeded,
+        };
+        if is_confirmed { CommitProgress::Acknowledged } else { CommitProgress::Committed }
     }
 
     /// Whether this server gives the answer that the client needs. Any other makes the outcome

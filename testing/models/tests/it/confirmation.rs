@@ -34,6 +34,11 @@ fn a_confirmed_commit_survives_a_failover_and_a_migration() {
     assert_safe(REAL).assert_sound_in_all_states(&[
         "NoteOwner",
         "Commit",
+        "Refuse",
+        "LoseReply",
+        "FindReceipt",
+        "WaitBehindCommitReturns",
+        "WaitBehindCommitFails",
         "Touch",
         "WaitReturns",
         "Replicate",
@@ -59,6 +64,13 @@ fn a_renewal_succeeds_at_a_new_primary_that_lacks_the_commit() {
 fn a_wait_behind_a_read_proves_nothing() {
     let flaw = Some(ConfirmationFlaw::ReadsReceipt);
     assert_loses_a_commit(ConfirmationConfig { flaw, ..ONE_SHARD });
+}
+
+#[test]
+fn a_wait_behind_a_copy_that_has_not_written_proves_nothing() {
+    for flaw in [ConfirmationFlaw::TrustsResend, ConfirmationFlaw::KeepsFirstAnswer].map(Some) {
+        assert_loses_a_commit(ConfirmationConfig { flaw, ..ONE_SHARD });
+    }
 }
 
 #[test]

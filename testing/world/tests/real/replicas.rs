@@ -35,6 +35,12 @@ fn wait_counts_and_blocks_alike() {
         assert_eq!(writer.ask("WAIT 1 10"), ":0");
         // A connection that has sent nothing has nothing to wait for.
         assert_eq!(Twins::to(&world, &real, &primary).ask("WAIT 1 10"), ":1");
+        // Nor has one whose script only reads, as a resent commit does. Redis 7.0 hides that.
+        if kind != ServerKind::Redis70 {
+            let mut reader = Twins::to(&world, &real, &primary);
+            reader.eval("return redis.call('GET', KEYS[1])", &["k"]);
+            assert_eq!(reader.ask("WAIT 1 10"), ":1");
+        }
 
         writer.send(&words("WAIT 1 0"));
         writer.send(&["PING"]);
