@@ -60,14 +60,15 @@ return redis.error_reply('NOTALLOWED the check needs GET, and a commit SET; add 
 end
 local outcome = receipt and redis.call('GET', receipt)
 if outcome then return outcome end
+local function not_allowed(number, name, why)
+local shown = string.upper(string.match(name, '^%w*'))
+return redis.error_reply('NOTALLOWED command ' .. number .. ' (' .. shown .. ') ' .. why)
+end
 local commands, at = {}, 2 * locks + 3
 for i = 1, command_count do
 local name, count = ARGV[at], tonumber(ARGV[at + 1])
 local why = objection(name, KEYS[i], count, at + 2)
-if why then
-local shown = string.upper(string.match(name, '^%w*'))
-return redis.error_reply('NOTALLOWED command ' .. i .. ' (' .. shown .. ') ' .. why)
-end
+if why then return not_allowed(i, name, why) end
 commands[i] = {name, KEYS[i], unpack(ARGV, at + 2, at + 1 + count)}
 at = at + 2 + count
 end
@@ -86,8 +87,14 @@ local function error_of(reply)
 return type(reply) == 'table' and reply.err
 end
 if not receipt then
-local reply = redis.pcall(unpack(commands[1]))
-if error_of(reply) then return redis.error_reply('NOTALLOWED the read has failed: ' .. reply.err) end
+local replies = {}
+for i, command in ipairs(commands) do
+replies[i] = redis.pcall(unpack(command))
+local failure = error_of(replies[i])
+if failure then return not_allowed(i, command[1], 'has failed: ' .. failure) end
+end
+if command_count > 1 then return replies end
+local reply = replies[1]
 local for_nil = ARGV[at]
 if not for_nil then return reply end
 if type(reply) == 'table' then

@@ -120,6 +120,13 @@ impl Held {
         Ok(Call::new(&self.engine, async move { Ok(guarded::read_data(&leases, command).await?) }))
     }
 
+    /// The same for several commands, whose replies come as a list.
+    pub fn read_all_data(&self, commands: Vec<Words>) -> Result<Call<Reply>, Failure> {
+        let leases = guarded::Leases::new(&self.guarding_leases()?);
+        let read = async move { Ok(guarded::read_all_data(&leases, commands).await?) };
+        Ok(Call::new(&self.engine, read))
+    }
+
     /// Commits over the engine's own connections. Cancelling the call leaves its outcome unknown.
     pub fn commit_data(&self, commands: Vec<Words>) -> Result<Call<()>, Failure> {
         let leases = guarded::Leases::new(&self.guarding_leases()?);

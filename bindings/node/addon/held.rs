@@ -106,6 +106,13 @@ impl Held {
     }
 
     #[napi]
+    pub fn read_all_data(&self, commands: Vec<Vec<Bytes>>, wants_bytes: bool) -> Call {
+        let convert = if wants_bytes { Value::from } else { decoded };
+        let commands = commands.into_iter().map(words).collect();
+        self.held.read_all_data(commands).map(|call| call.map(convert)).into()
+    }
+
+    #[napi]
     pub fn commit_data(&self, commands: Vec<Vec<Bytes>>) -> Call {
         let commands = commands.into_iter().map(words).collect();
         self.held.commit_data(commands).map(bridge::Call::converted).into()

@@ -109,6 +109,10 @@ impl Held {
         Ok(Call(self.hold.read_data(command)?.converted()))
     }
 
+    fn read_all_data(&self, commands: Vec<Words>) -> Result<Call> {
+        Ok(Call(self.hold.read_all_data(commands)?.converted()))
+    }
+
     fn commit_data(&self, commands: Vec<Words>) -> Result<Call> {
         Ok(Call(self.hold.commit_data(commands)?.converted()))
     }

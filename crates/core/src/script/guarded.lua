@@ -6,8 +6,8 @@
 -- ARGV    1 the number of locks, 2 the receipt's TTL (ms), or 0 for a read;
 --         for each lock, the SHA-1 of its lock token, and its fencing token;
 --         for each command, its name, the number of arguments after its key, and those arguments;
---         for a read, optionally a text that stands for each nil in the reply
--- Replies the command's own reply to a read
+--         for a single read, optionally a text that stands for each nil in the reply
+-- Replies the command's own reply to a single read, and the list of the replies to several
 --         '' to a commit, or the number of the command that failed, a space, and its error
 --         These errors say that nothing ran:
 --         NOTALLOWED  a command cannot be guarded, is not permitted, or is a read that fails
@@ -94,14 +94,16 @@ end
 local outcome = receipt and redis.call('GET', receipt)
 if outcome then return outcome end
 
+local function not_allowed(number, name, why)
+  local shown = string.upper(string.match(name, '^%w*'))
+  return redis.error_reply('NOTALLOWED command ' .. number .. ' (' .. shown .. ') ' .. why)
+end
+
 local commands, at = {}, 2 * locks + 3
 for i = 1, command_count do
   local name, count = ARGV[at], tonumber(ARGV[at + 1])
   local why = objection(name, KEYS[i], count, at + 2)
-  if why then
-    local shown = string.upper(string.match(name, '^%w*'))
-    return redis.error_reply('NOTALLOWED command ' .. i .. ' (' .. shown .. ') ' .. why)
-  end
+  if why then return not_allowed(i, name, why) end
   commands[i] = {name, KEYS[i], unpack(ARGV, at + 2, at + 1 + count)}
   at = at + 2 + count
 end
@@ -125,8 +127,14 @@ local function error_of(reply)
 end
 
 if not receipt then
-  local reply = redis.pcall(unpack(commands[1]))
-  if error_of(reply) then return redis.error_reply('NOTALLOWED the read has failed: ' .. reply.err) end
+  local replies = {}
+  for i, command in ipairs(commands) do
+    replies[i] = redis.pcall(unpack(command))
+    local failure = error_of(replies[i])
+    if failure then return not_allowed(i, command[1], 'has failed: ' .. failure) end
+  end
+  if command_count > 1 then return replies end
+  local reply = replies[1]
   -- Kvrocks sends a script's nil as in RESP2, for which a client in RESP3 may wait forever.
   local for_nil = ARGV[at]
   if not for_nil then return reply end

@@ -33,8 +33,11 @@ pub(super) struct GuardedCall {
 
 impl GuardedCall {
     /// A command is its words: its name, its key, and its other arguments.
-    pub(super) async fn read(leases: Leases, command: Vec<Vec<u8>>) -> Result<Self, GuardError> {
-        Self::new(leases, vec![command], false).await
+    pub(super) async fn read(
+        leases: Leases,
+        commands: Vec<Vec<Vec<u8>>>,
+    ) -> Result<Self, GuardError> {
+        Self::new(leases, commands, false).await
     }
 
     pub(super) async fn commit(
@@ -50,12 +53,16 @@ impl GuardedCall {
         is_commit: bool,
     ) -> Result<Self, GuardError> {
         let lock = leases.check()?.clone();
+        let call = if is_commit { "commit" } else { "read" };
         if commands.is_empty() {
-            return Err(invalid(&lock, "the commit is empty; queue at least one command"));
+            return Err(invalid(
+                &lock,
+                format!("the {call} is empty; give it at least one command"),
+            ));
         }
         if commands.len() > MAX_COMMANDS {
             let reason = format!(
-                "the commit has {} commands, and would block the server; the limit is \
+                "the {call} has {} commands, and would block the server; the limit is \
                  {MAX_COMMANDS}, so give each command several values, or split the work",
                 commands.len()
             );
@@ -237,7 +244,7 @@ pub(super) fn word(value: impl ToString) -> Vec<u8> {
     value.to_string().into_bytes()
 }
 
-/// The server does nothing else during a commit, not even the renewal of its lease.
+/// The server does nothing else during a call, not even the renewal of its lease.
 const MAX_COMMANDS: usize = 10_000;
 
 /// A Redis client may need seconds to reconnect, however short the TTL is.

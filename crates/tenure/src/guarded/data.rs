@@ -7,7 +7,7 @@ use tenure_core::Shown;
 use super::{
     command::Command,
     leases::Leases,
-    ordered::{commit_data, read_data},
+    ordered::{commit_data, read_all_data, read_data},
     reply::{FromReply, Reply},
 };
 use crate::{blocking::block_on, error::GuardError};
@@ -51,9 +51,55 @@ impl Data {
                 let kind = type_name::<T>();
                 format!("the reply for {key} is no `{kind}`; read a `Reply` to see what it is")
             };
-            let lock = self.0.all().first().map(|lease| lease.key().clone());
-            GuardError::Invalid { key: lock, reason }
+            self.invalid(reason)
         })
+    }
+
+    /// Runs several reads in one step, so they take one round trip and see one state of the data.
+    /// `T` is a tuple with a type for each command, or a `Vec`.
+    ///
+    /// ```no_run
+    /// # async fn example(lease: tenure::Lease) -> anyhow::Result<()> {
+    /// use tenure::data::cmd;
+    ///
+    /// let reads = [cmd("SISMEMBER", "{stock:7}:orders").arg("order-1"), cmd("GET", "stock:7")];
+    /// let (is_sold, left): (bool, i64) = lease.data().read_all(reads).await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Data::read`]. One failing read fails the call, and the error names it.
+    /// [`GuardError::Invalid`] also without a command, and for more than 10 000.
+    ///
+    /// # Cancel safety
+    ///
+    /// Cancel safe: a read changes nothing.
+    pub fn read_all<T: FromReply>(
+        &self,
+        commands: impl IntoIterator<Item = Command>,
+    ) -> impl Future<Output = Result<T, GuardError>> + Send {
+        // Collected first, so that the future is `Send` with any iterator.
+        let commands: Vec<_> = commands.into_iter().map(|command| command.0).collect();
+        async move {
+            let count = commands.len();
+            let reply = read_all_data(&self.0, commands).await?;
+            let missing = match &reply {
+                Reply::List(values) => values.iter().position(|value| *value == Reply::Nil),
+                _ => None,
+            };
+            T::from_reply(reply).ok_or_else(|| {
+                let advice = match missing {
+                    Some(index) => {
+                        format!("command {} has found no value, so it needs an `Option`", index + 1)
+                    }
+                    None => "read a `Vec<Reply>` to see what they are".to_owned(),
+                };
+                let kind = type_name::<T>();
+                self.invalid(format!("the replies, a list of {count}, are no `{kind}`; {advice}"))
+            })
+        }
     }
 
     /// Runs the commands in one step and at most once, if the server still has this grant. Each
@@ -80,6 +126,11 @@ impl Data {
     ) -> impl Future<Output = Result<(), GuardError>> + Send + use<'_, C> {
         // Collected first, so that the future is `Send` with any iterator.
         commit_data(&self.0, commands.into_iter().map(|command| command.0).collect())
+    }
+
+    fn invalid(&self, reason: String) -> GuardError {
+        let key = self.0.all().first().map(|lease| lease.key().clone());
+        GuardError::Invalid { key, reason }
     }
 }
 
@@ -108,6 +159,18 @@ impl BlockingData {
     /// Those of [`Data::read`].
     pub fn read<T: FromReply>(&self, command: Command) -> Result<T, GuardError> {
         block_on(self.0.read(command))
+    }
+
+    /// Runs several reads in one step. `T` is a tuple with a type for each command, or a `Vec`.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Data::read_all`].
+    pub fn read_all<T: FromReply>(
+        &self,
+        commands: impl IntoIterator<Item = Command>,
+    ) -> Result<T, GuardError> {
+        block_on(self.0.read_all(commands))
     }
 
     /// Writes in one step, at most once, and only under this grant.

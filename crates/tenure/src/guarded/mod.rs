@@ -24,7 +24,7 @@ mod users_client;
 pub use command::{Command, ToArgument, cmd};
 pub use data::{BlockingData, Data};
 pub use leases::Leases;
-pub use ordered::{commit_data, read_data};
+pub use ordered::{commit_data, read_all_data, read_data};
 pub use reply::{FromReply, Reply};
 pub use sql_fence::SqlFence;
 pub use sql_statements::{Dialect, FENCE_TABLE};

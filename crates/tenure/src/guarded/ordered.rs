@@ -22,9 +22,39 @@ use crate::error::GuardError;
 ///
 /// Cancel safe: a read changes nothing.
 pub async fn read_data(leases: &Leases, command: Vec<Vec<u8>>) -> Result<Reply, GuardError> {
+    read(leases, vec![command]).await
+}
+
+/// [`Data::read_all`](crate::data::Data::read_all) for commands that are given as their words. The
+/// reply is a list with a value for each command.
+///
+/// # Errors
+///
+/// Those of that method.
+///
+/// # Cancel safety
+///
+/// Cancel safe: a read changes nothing.
+pub async fn read_all_data(
+    leases: &Leases,
+    commands: Vec<Vec<Vec<u8>>>,
+) -> Result<Reply, GuardError> {
+    let is_single = commands.len() == 1;
+    let reply = read(leases, commands).await?;
+    Ok(if is_single { Reply::List(vec![reply]) } else { reply })
+}
+
+/// Returns the reply to a single command, or the list of the replies to several.
+async fn read(leases: &Leases, commands: Vec<Vec<Vec<u8>>>) -> Result<Reply, GuardError> {
     check_no_doubt(leases)?;
-    let call = GuardedCall::read(leases.clone(), command).await?;
-    Delivery::new(&call)?.run().await.map(Reply::of)
+    let count = commands.len();
+    let call = GuardedCall::read(leases.clone(), commands).await?;
+    let reply = Reply::of(Delivery::new(&call)?.run().await?);
+    let is_whole = matches!(&reply, Reply::List(values) if values.len() == count);
+    if count > 1 && !is_whole {
+        return Err(call.unknown("the reply does not have one value for each command"));
+    }
+    Ok(reply)
 }
 
 /// [`Data::commit`](crate::data::Data::commit) for commands that are given as their words.

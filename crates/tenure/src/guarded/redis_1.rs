@@ -38,7 +38,7 @@ pub(super) async fn read<T: FromRedisValue>(
     command: &Cmd,
 ) -> Result<T, GuardError> {
     let lock = leases.check()?;
-    let call = RedisCall::new(GuardedCall::read(leases.clone(), words(command)).await?);
+    let call = RedisCall::new(GuardedCall::read(leases.clone(), vec![words(command)]).await?);
     let reply = send(&call, connection).await?;
     let unfit =
         |error| invalid(lock, format!("the reply does not fit the type of the read: {error}"));

@@ -32,7 +32,8 @@ impl Reply {
     }
 }
 
-/// A type that a read can return. Only `Option` and [`Reply`] accept a missing value.
+/// A type that a read can return. Only `Option` and [`Reply`] accept a missing value. A tuple of up
+/// to twelve types accepts a list of exactly its length.
 ///
 /// ```
 /// use tenure::data::{FromReply, Reply};
@@ -111,6 +112,25 @@ impl<T: FromReply> FromReply for Vec<T> {
         values.into_iter().map(T::from_reply).collect()
     }
 }
+
+macro_rules! from_list_of_this_length {
+    () => {};
+    ($first:ident $($other:ident)*) => {
+        impl<$first: FromReply, $($other: FromReply),*> FromReply for ($first, $($other),*) {
+            fn from_reply(reply: Reply) -> Option<Self> {
+                let Reply::List(values) = reply else { return None };
+                let mut values = values.into_iter();
+                let tuple =
+                    ($first::from_reply(values.next()?)?, $($other::from_reply(values.next()?)?),*);
+                values.next().is_none().then_some(tuple)
+            }
+        }
+
+        from_list_of_this_length!($($other)*);
+    };
+}
+
+from_list_of_this_length!(A B C D E F G H I J K L);
 
 impl<K: FromReply + Eq + Hash, V: FromReply, S: BuildHasher + Default> FromReply
     for HashMap<K, V, S>

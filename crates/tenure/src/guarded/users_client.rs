@@ -36,7 +36,7 @@ impl RedisCall {
     ///
     /// Cancel safe: it changes nothing.
     pub async fn read(leases: &[Lease], command: Vec<Vec<u8>>) -> Result<Self, GuardError> {
-        GuardedCall::read(Leases::new(leases), command).await.map(Self::new)
+        GuardedCall::read(Leases::new(leases), vec![command]).await.map(Self::new)
     }
 
     /// The same for a commit. Send it at once, since the time of its receipt is running.

@@ -74,7 +74,13 @@ impl Form {
 
     fn sell(self, lease: &Lease, data: &mut Connection, stock: &str) -> Result<(), GuardError> {
         let left: i64 = match self {
-            Self::Data => lease.data_blocking().read(cmd("GET", stock))?,
+            Self::Data => {
+                let data = lease.data_blocking();
+                let left = data.read(cmd("GET", stock))?;
+                let reads = [cmd("GET", format!("{stock}:none")), cmd("GET", stock)];
+                assert_eq!(data.read_all::<Vec<_>>(reads)?, [None, Some(left)]);
+                left
+            }
             Self::UsersClient => lease.read_blocking(data, redis::cmd("GET").arg(stock))?,
         };
         self.set(lease, data, stock.as_bytes(), left - 1)

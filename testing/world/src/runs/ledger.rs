@@ -87,8 +87,11 @@ impl Ledgers {
         dropped_at: Option<usize>,
     ) -> Result<String, String> {
         let confirmed = self.confirmed(key);
-        let entries = match data.read(cmd("GET", ledger_key(key))).await {
-            Ok(ledger) => self.check(key, ledger)?,
+        let entries = match self.read(data, key).await {
+            Ok(copies) if copies.first() != copies.last() => {
+                return Err(format!("one call under job{key} has read two states: {copies:?}"));
+            }
+            Ok(mut copies) => self.check(key, copies.pop().flatten())?,
             Err(error) => return self.check_error(&error),
         };
         if self.are_durable
@@ -107,6 +110,15 @@ impl Ledgers {
         };
         self.commits.borrow_mut()[number].outcome = outcome;
         Ok(format!("{words} (commit {number})"))
+    }
+
+    /// Every other holder reads its ledger twice in one call, with a missing key in between.
+    async fn read(&self, data: &Data, key: usize) -> Result<Vec<Option<String>>, GuardError> {
+        let ledger = cmd("GET", ledger_key(key));
+        if self.commits.borrow().len().is_multiple_of(2) {
+            return Ok(vec![data.read(ledger).await?]);
+        }
+        data.read_all([ledger.clone(), cmd("GET", ledger_key(key) + ":none"), ledger]).await
     }
 
     /// The numbers of the confirmed commits under a lock.

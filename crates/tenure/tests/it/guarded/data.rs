@@ -70,6 +70,41 @@ fn replies_have_the_type_that_is_asked_for() {
 }
 
 #[test]
+fn several_reads_keep_their_places() {
+    with_each_kind(|kind| {
+        let [hash, stream, none] = ["hash", "stream", "none"].map(unique_key);
+        let guard = hold_at(&shared(kind).url());
+        let data = guard.data();
+        let entry = cmd("XADD", &stream).args(["1-1", "a", "b"]);
+        data.commit([cmd("HSET", &hash).args(["a", "1"]), entry]).unwrap();
+        let missing = || cmd("GET", &none);
+        let fields = || cmd("HMGET", &hash).args(["x", "a", "y"]);
+        let values = vec![None, Some(1), None];
+
+        let read = data.read_all([missing(), fields(), cmd("TYPE", &hash), missing()]);
+        assert_eq!(read.ok(), Some((Reply::Nil, values.clone(), "hash".to_owned(), Reply::Nil)));
+        assert_eq!(data.read_all([fields()]).ok(), Some((values,)));
+        for count in [1, 10_000] {
+            assert_eq!(data.read_all(vec![missing(); count]).ok(), Some(vec![Reply::Nil; count]));
+        }
+        let ranges = vec![cmd("XRANGE", &stream).args(["-", "+"]); 2];
+        let entries: Vec<Vec<(String, Vec<String>)>> = data.read_all(ranges).unwrap();
+        assert_eq!(entries[1][0].1, ["a", "b"]);
+
+        for (reads, cause) in [
+            (vec![], "the read is empty"),
+            (vec![missing(); 10_001], "the limit is 10000"),
+            (vec![missing(), cmd("GET", &hash)], "command 2 (GET) has failed: WRONGTYPE"),
+            (vec![missing(), cmd("DEL", &hash)], "command 2 (DEL) is not among the reads"),
+            (vec![fields(), missing()], "command 2 has found no value"),
+            (vec![cmd("HLEN", &hash); 3], "a list of 3"),
+        ] {
+            assert_fails(data.read_all::<(Reply, i64)>(reads), ErrorKind::Invalid, cause);
+        }
+    });
+}
+
+#[test]
 fn a_value_arrives_whole_or_is_refused_for_its_size() {
     let server = private().start();
     let guard = hold_at(&server.url());
@@ -80,6 +115,9 @@ fn a_value_arrives_whole_or_is_refused_for_its_size() {
     assert!(data.read::<Vec<u8>>(cmd("GET", "value")).unwrap() == value);
     let list: Vec<u32> = data.read(cmd("LRANGE", "list").args([0, -1])).unwrap();
     assert!(list.into_iter().eq(0..100_000));
+
+    let twice = vec![cmd("GET", "value"); 2];
+    assert_fails(data.read_all::<Vec<Vec<u8>>>(twice), ErrorKind::Invalid, "32 MiB");
 
     let append = cmd("APPEND", "value").arg(&value);
     let before = scripts(&server);

@@ -100,7 +100,7 @@ fn one_command_that_cannot_be_guarded_stops_the_whole_commit() {
         let write = Guarded::read("DECR stock");
         write.assert_refused(node, "NOTALLOWED command 1 (DECR) is not among the reads");
         let failing = Guarded::read("LLEN stock");
-        failing.assert_refused(node, "NOTALLOWED the read has failed: WRONGTYPE");
+        failing.assert_refused(node, "NOTALLOWED command 1 (LLEN) has failed: WRONGTYPE");
     });
 }
 
