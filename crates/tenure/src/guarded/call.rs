@@ -109,12 +109,19 @@ impl GuardedCall {
         self.receipt.is_some()
     }
 
-    /// Judges the reply to a commit. With `?replicas=N`, it also waits for the replicas.
-    pub(super) async fn committed(&self, reply: &[u8]) -> Result<(), GuardError> {
+    /// Judges the reply to a commit. With `?replicas=N`, it also waits for the replicas, unless
+    /// they are known to have the commit.
+    pub(super) async fn committed(
+        &self,
+        reply: &[u8],
+        is_replicated: bool,
+    ) -> Result<(), GuardError> {
         let Some(receipt) = &self.receipt else { return Ok(()) };
         receipt.check_age()?;
         // Also after a failed command, whose error says that the earlier ones were applied.
-        receipt.await_replicas().await.map_err(|why| self.unknown(&why))?;
+        if !is_replicated {
+            receipt.await_replicas().await.map_err(|why| self.unknown(&why))?;
+        }
         if reply.is_empty() {
             return Ok(());
         }

@@ -23,6 +23,7 @@ pub(super) struct Delivery<'a> {
     attempt: DataAttempt,
     /// An attempt of a commit is under way, or has ended without an answer.
     may_have_written: bool,
+    is_replicated: bool,
     has_missed_grant: bool,
     began: Timestamp,
 }
@@ -38,13 +39,26 @@ impl<'a> Delivery<'a> {
             send_by: now + call.time_limit().min(CommitReceipt::TTL / 2),
             deadline: now + call.time_limit(),
             needs_new_connection: false,
+            replicas: call.receipt.as_ref().map_or(0, |receipt| receipt.replicas),
         };
-        Ok(Self { call, attempt, may_have_written: false, has_missed_grant: false, began: now })
+        Ok(Self {
+            call,
+            attempt,
+            may_have_written: false,
+            is_replicated: false,
+            has_missed_grant: false,
+            began: now,
+        })
     }
 
     /// Whether a server has applied the commit, or still may. Also true of a dropped [`Self::run`].
     pub(super) const fn may_have_written(&self) -> bool {
         self.may_have_written
+    }
+
+    /// Whether the replicas have confirmed the commit together with its reply.
+    pub(super) const fn is_replicated(&self) -> bool {
+        self.is_replicated
     }
 
     pub(super) async fn run(&mut self) -> Result<Answer, GuardError> {
@@ -54,6 +68,10 @@ impl<'a> Delivery<'a> {
             let error = match self.send(&engine).await {
                 None => return Err(self.closed()),
                 Some(Ok(DataReply::Value(value))) => return Ok(value),
+                Some(Ok(DataReply::Replicated(value))) => {
+                    self.is_replicated = true;
+                    return Ok(value);
+                }
                 Some(Ok(DataReply::TooLarge)) => return Err(self.too_large()),
                 Some(Ok(DataReply::Rejected(words))) => {
                     self.judge_rejection(&words).await?;
@@ -89,11 +107,15 @@ impl<'a> Delivery<'a> {
     /// Makes one attempt, and records whether it may have written.
     async fn send(&mut self, engine: &Engine) -> Option<Result<DataReply, NodeError>> {
         let before = self.may_have_written;
+        if before {
+            // A copy that finds its receipt writes nothing, so `WAIT` would succeed without a replica.
+            self.attempt.replicas = 0;
+        }
         self.may_have_written = self.call.is_commit();
         let answer = engine.send_data(self.attempt.clone()).await?;
         self.attempt.needs_new_connection = false;
         let has_run_nothing = match &answer {
-            Ok(DataReply::Value(_) | DataReply::TooLarge) => false,
+            Ok(DataReply::Value(_) | DataReply::Replicated(_) | DataReply::TooLarge) => false,
             Ok(DataReply::Rejected(_) | DataReply::NotSent(_)) => true,
             Ok(DataReply::Failed { error, .. }) | Err(error) => !error.may_be_applied(),
         };

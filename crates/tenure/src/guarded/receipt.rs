@@ -16,6 +16,8 @@ pub(super) struct CommitReceipt {
     /// With `?replicas=N`: the lease whose client confirms the commit, and its primary from before
     /// the commit. A receipt can migrate without its data, so only that server's answer counts.
     confirmer: Option<(Lease, Arc<str>)>,
+    /// The N of that lease's client, or else 0.
+    pub(super) replicas: u32,
 }
 
 impl CommitReceipt {
@@ -28,6 +30,7 @@ impl CommitReceipt {
         let clients = leases.all().iter().filter_map(|it| Some((it, it.engine().upgrade()?)));
         let strictest = clients.max_by_key(|(_, engine)| engine.replicas());
         let mut confirmer = None;
+        let mut replicas = 0;
         if let Some((lease, engine)) = strictest.filter(|(_, engine)| engine.replicas() > 0) {
             let Some(owner) = engine.owner_of(lock).await else {
                 leases.check()?;
@@ -37,10 +40,11 @@ impl CommitReceipt {
                 ));
             };
             confirmer = Some((lease.clone(), owner));
+            replicas = engine.replicas();
         }
         // The search above skips a closed client. Its leases are lost, so this check refuses them.
         leases.check()?;
-        Ok(Self { lock: lock.clone(), id, end: clock::now() + Self::TTL, confirmer })
+        Ok(Self { lock: lock.clone(), id, end: clock::now() + Self::TTL, confirmer, replicas })
     }
 
     pub(super) fn key(&self) -> Vec<u8> {

@@ -77,7 +77,7 @@ impl RedisCall {
     ///
     /// The commit has run, but a failover may lose it.
     pub async fn committed(&self, reply: &[u8]) -> Result<(), GuardError> {
-        self.call.committed(reply).await
+        self.call.committed(reply, false).await
     }
 
     /// Takes an error: that of a server, which begins with its code, or that of the client. Succeeds

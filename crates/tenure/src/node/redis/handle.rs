@@ -248,6 +248,13 @@ impl LinkHandle {
         self.read(|link| link.is_backlogged(clock::now()))
     }
 
+    /// Whether the server calls itself standalone, and has shown no shards; `None` between
+    /// connections.
+    pub(super) fn seems_standalone(&self) -> Option<bool> {
+        let has_shards = self.context.sharding.is_known() || !self.server.address.batches;
+        Some(self.read(Link::is_standalone)? && !has_shards)
+    }
+
     /// Keeps the link connecting until its status gives a result.
     async fn until_status<T>(&self, result: impl Fn(&Link) -> Option<T>) -> T {
         let _wanted = self.want_connection();
@@ -349,9 +356,7 @@ impl node::Link for LinkHandle {
                 return Some(KeySpace::Slots);
             }
             let level = Rc::clone(&self).level(Some(key), limit).await?;
-            let is_standalone = self.read(Link::is_standalone)?;
-            let has_shards = self.context.sharding.is_known() || !self.server.address.batches;
-            let is_whole = is_standalone && level == Level::A && !has_shards;
+            let is_whole = self.seems_standalone()? && level == Level::A;
             Some(if is_whole { KeySpace::Whole } else { KeySpace::MayBeSharded })
         })
     }

@@ -1,7 +1,7 @@
 //! `?replicas=N`: grants and renewals that count only once replicas have them.
 
-use tenure::AcquireError;
-use tenure_testkit::{Server, ServerKind, eventually};
+use tenure::{AcquireError, data::cmd};
+use tenure_testkit::{Proxy, Server, ServerKind, eventually};
 
 use super::lock;
 use crate::{
@@ -35,6 +35,27 @@ fn a_grant_counts_only_once_wait_has_counted_the_replica() {
         drop(frozen);
         let guard = lock(&url, "k").acquire_within(LIMIT).unwrap();
         assert_eq!(servers::get(&replica, "k").bytes(), Some(guard.token().as_bytes()));
+    });
+}
+
+/// Valkey and Redis 8 answer a `WAIT` at once if its connection has written nothing.
+#[test]
+fn a_resent_commit_is_not_confirmed_while_the_replica_lacks_it() {
+    with_each_kind(|kind| {
+        let (primary, replica, _) = pair(kind);
+        let proxy = Proxy::to(&primary);
+        let lock = lock(&format!("{}?replicas=1", proxy.url()), "k");
+        let guard = lock.acquire_within(LIMIT).unwrap();
+        let sell = || guard.data().commit([cmd("INCR", "{k}:sold")]);
+        sell().unwrap();
+        assert_eq!(servers::get(&replica, "{k}:sold").text(), Some("1"));
+
+        let _frozen = replica.freeze_process();
+        proxy.drop_next_replies_then_cut(1);
+        let error = sell().expect_err(&format!("{kind:?}")).to_string();
+
+        assert!(error.contains("may have been applied"), "{error}");
+        assert_eq!(servers::get(&primary, "{k}:sold").text(), Some("2"));
     });
 }
 

@@ -2,6 +2,7 @@
 
 mod connections;
 mod outcomes;
+mod replicas;
 mod routes;
 
 use std::{fmt::Debug, time::Duration};

@@ -10,7 +10,7 @@ use std::{
 
 use bytes::BytesMut;
 
-use super::request::{DataReply, QueuedAttempt, read_reply};
+use super::request::{DataReply, QueuedAttempt, read_count, read_reply};
 use crate::{
     clock,
     error::{NodeError, NodeErrorKind, Remedy},
@@ -18,7 +18,7 @@ use crate::{
         context::NodeContext,
         credentials::LoggedIn,
         inquiry::Inquiry,
-        resp::Incoming,
+        resp::{self, Incoming},
         server::Server,
         socket::{self, History, Socket},
     },
@@ -76,10 +76,18 @@ impl DataConnection {
             queued.is_sent.set(true);
             self.next_id += 1;
         }
+        let replicas = batch.iter().map(|queued| queued.attempt.replicas).max().unwrap_or(0);
+        let scripts_size = out.len();
+        let mut end_id = self.next_id;
+        if replicas > 0 {
+            resp::encode(&mut out, &[b"WAIT", replicas.to_string().as_bytes(), WAIT_MS]);
+            end_id += 1;
+        }
+        let wait_size = out.len() - scripts_size;
         let silence_limit = self.silence_limit(batch);
         let mut replies = Vec::with_capacity(batch.len());
         let mut moved = 0;
-        for id in first_id..self.next_id {
+        for id in first_id..end_id {
             let incoming = loop {
                 if let Some(incoming) = self.next_reply()? {
                     break incoming;
@@ -93,16 +101,22 @@ impl DataConnection {
                 }
                 moved += self.transfer(&mut out, silence_limit).await?;
             };
-            replies.push(read_reply(&self.server, id, incoming)?);
+            if id < self.next_id {
+                replies.push(read_reply(&self.server, id, incoming)?);
+            } else {
+                let count = read_count(&self.server, &incoming)?;
+                let answered = batch.iter().zip(replies);
+                replies = answered.map(|(queued, reply)| queued.confirm(reply, count)).collect();
+            }
+            // A server that refuses a request for its size answers before the end of the upload.
+            if replies.len() == batch.len() && out.len() > wait_size {
+                return Err(match replies.pop() {
+                    Some(DataReply::Failed { error, .. }) => error,
+                    _ => self.server.error(NodeErrorKind::Protocol),
+                });
+            }
         }
         busy_poll::reply_read();
-        // A server that refuses a request for its size answers before the end of the upload.
-        if !out.is_empty() {
-            return Err(match replies.pop() {
-                Some(DataReply::Failed { error, .. }) => error,
-                _ => self.server.error(NodeErrorKind::Protocol),
-            });
-        }
         Ok(Some(replies))
     }
 
@@ -164,6 +178,9 @@ fn poll_transfer(
     busy_poll::request_written();
     Poll::Ready(Ok(before - out.len()))
 }
+
+/// `WAIT` delays the reads in its batch, so slower replicas are awaited through the receipt.
+const WAIT_MS: &[u8] = b"100";
 
 /// The bytes to move before renewals and timers run, as on a link.
 const MAX_TURN: usize = 64 * 1_024;

@@ -56,12 +56,16 @@ pub(crate) struct DataAttempt {
     pub(crate) deadline: Timestamp,
     /// The open connections may lead to a former primary.
     pub(crate) needs_new_connection: bool,
+    /// The number of replicas for a `WAIT` behind the request; 0 for none.
+    pub(crate) replicas: u32,
 }
 
 /// What is known to have become of a [`DataAttempt`].
 #[derive(Debug)]
 pub(crate) enum DataReply {
     Value(Answer),
+    /// The same, and the `WAIT` behind the request has counted enough replicas.
+    Replicated(Answer),
     /// An error of `guarded.lua`, which has run no command.
     Rejected(String),
     /// The reply to a read exceeds its limit.
@@ -110,6 +114,16 @@ impl QueuedAttempt {
         put_number(out, if is_alone { MAX_DATA_SIZE } else { MAX_IN_BATCH });
     }
 
+    /// Combines its reply with the number of replicas that have the writes of its batch.
+    pub(super) fn confirm(&self, reply: DataReply, count: u32) -> DataReply {
+        match reply {
+            DataReply::Value(value) if (1..=count).contains(&self.attempt.replicas) => {
+                DataReply::Replicated(value)
+            }
+            reply => reply,
+        }
+    }
+
     /// Gives the caller its reply, or returns a read that must be sent again, alone.
     pub(super) fn settle(mut self, reply: DataReply, was_alone: bool) -> Option<Self> {
         if was_alone || !matches!(reply, DataReply::TooLarge) {
@@ -141,10 +155,21 @@ pub(super) fn read_reply(
         Incoming::Reply(answer) => read_answer(id, answer),
         _ => None,
     };
-    reply.ok_or_else(|| {
-        let error = server.error(NodeErrorKind::Protocol).remedied_by(Remedy::Reconnect);
-        error.with_source(format!("the reply is not to request {id}"))
-    })
+    reply.ok_or_else(|| out_of_step(server, &format!("request {id}")))
+}
+
+/// Reads the answer to `WAIT`. A refusal counts no replica, and the commits' replies stay valid.
+pub(super) fn read_count(server: &Server, incoming: &Incoming) -> Result<u32, NodeError> {
+    match incoming {
+        Incoming::Reply(Answer::Int(count)) => Ok(u32::try_from(*count).unwrap_or(0)),
+        Incoming::Error(_) => Ok(0),
+        _ => Err(out_of_step(server, "WAIT")),
+    }
+}
+
+fn out_of_step(server: &Server, request: &str) -> NodeError {
+    let error = server.error(NodeErrorKind::Protocol).remedied_by(Remedy::Reconnect);
+    error.with_source(format!("the reply is not to {request}"))
 }
 
 fn read_answer(id: u64, answer: Answer) -> Option<DataReply> {

@@ -20,15 +20,24 @@ impl RedisNode {
     /// Makes one attempt, and corrects the route for the next one.
     pub(super) async fn route_data(
         self: Rc<Self>,
-        attempt: DataAttempt,
+        mut attempt: DataAttempt,
     ) -> Result<DataReply, NodeError> {
         let slot = self.slot_of(Some(&attempt.lock));
-        let Some(link) = self.link_to(Destination { slot, is_acknowledged: false }) else {
+        let destination = Destination { slot, is_acknowledged: false };
+        let Some(link) = self.link_to(destination) else {
             self.refresh_topology();
             let error = self.held_back.last_error().unwrap_or_else(|| self.why_unrouted());
             return Ok(DataReply::NotSent(error));
         };
-        let answer = send(&link, attempt).await;
+        // A proxy may resend a script by itself, and `WAIT` would then follow no write.
+        if !self.context.is_cluster() && link.seems_standalone() != Some(true) {
+            attempt.replicas = 0;
+        }
+        let is_still_owner = || self.link_to(destination).is_some_and(|now| now.id == link.id);
+        let answer = match send(&link, attempt).await {
+            Ok(DataReply::Replicated(value)) if !is_still_owner() => Ok(DataReply::Value(value)),
+            answer => answer,
+        };
         match &answer {
             Ok(DataReply::Failed { words, error }) => {
                 let mut is_outdated = error.remedy().ends_connection();

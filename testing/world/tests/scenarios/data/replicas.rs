@@ -1,0 +1,143 @@
+//! With `?replicas=N`, a `WAIT` travels behind a commit, and counts only if that copy has written.
+
+use tenure::{LockGuard, data::cmd};
+use tenure_world::{Client, Instead, Server, Value, World, timeout};
+
+use super::{
+    LOG, MOMENT, UNKNOWN, append, assert_unavailable, get, holder, is_data, replace_replies,
+};
+use crate::{LONG, lease::hold, ms};
+
+/// A primary, its replica, and a holder that waits for that replica.
+fn replicated(world: &World) -> (Server, Server, Client, LockGuard) {
+    let server = world.server();
+    let replica = server.add_replica();
+    let (alice, guard) = holder(world, &(server.url() + "?replicas=1"), LONG);
+    drop(server.take_received());
+    (server, replica, alice, guard)
+}
+
+fn touches(server: &Server) -> usize {
+    let received = server.take_received();
+    received.iter().filter(|it| it.mentions(":tenure.commit.") && !is_data(it)).count()
+}
+
+#[test]
+fn several_reads_and_a_confirmed_commit_take_one_round_trip_each() {
+    for is_cluster in [false, true] {
+        let world = World::new();
+        let (url, server, replicas) = if is_cluster {
+            let cluster = world.cluster(3, 2);
+            let primary = cluster.primary_of("k");
+            let replicas = cluster.replicas_of(&primary);
+            (cluster.url() + "?replicas=2", primary, replicas)
+        } else {
+            let group = world.sentinel_group(2);
+            (group.url() + "&replicas=2", group.primary(), group.replicas())
+        };
+        let (alice, guard) = holder(&world, &url, LONG);
+        let data = guard.data();
+        alice.route_to(&server).delay_requests(ms(100));
+        replicas[1].set_lag(ms(20));
+
+        let reads = data.read_all::<Vec<String>>(vec![cmd("GET", LOG); 2]);
+        assert_eq!(world.finish(timeout(ms(110), reads)).unwrap().unwrap(), ["a", "a"]);
+        world.finish(timeout(ms(150), append(data, "b"))).unwrap().unwrap();
+
+        assert_eq!(replicas[1].get(LOG).unwrap(), "ab");
+    }
+}
+
+#[test]
+fn a_resent_commit_is_confirmed_only_through_its_receipt() {
+    for loss in [Instead::HangUp, Instead::Nothing] {
+        let world = World::new();
+        let (server, replica, _alice, guard) = replicated(&world);
+        replace_replies(&server, 1, loss.clone());
+        world.finish(append(guard.data(), "b")).unwrap();
+        assert_eq!(replica.get(LOG).unwrap(), "ab");
+
+        replica.freeze();
+        replace_replies(&server, 1, loss);
+        assert_unavailable(world.finish(append(guard.data(), "c")), UNKNOWN);
+    }
+}
+
+#[test]
+fn the_wait_behind_a_missing_script_confirms_nothing_after_a_demotion() {
+    let world = World::new();
+    let (server, replica, _alice, guard) = replicated(&world);
+    server.cmd(&["SCRIPT", "FLUSH"]);
+    replica.set_lag(LONG);
+    let commit = world.start(append(guard.data(), "b"));
+    world.advance(MOMENT);
+    assert_eq!(server.get(LOG).unwrap(), "ab");
+
+    replica.promote();
+    server.replicate(&replica);
+
+    assert_unavailable(world.finish(commit), UNKNOWN);
+    assert_eq!(replica.get(LOG).unwrap(), "a");
+}
+
+#[test]
+fn a_slow_replica_confirms_through_the_receipt_and_delays_a_read_only_briefly() {
+    let world = World::new();
+    let (server, replica, alice, guard) = replicated(&world);
+    let other = hold(&world, &alice.lock("{k}2"));
+    replica.set_lag(ms(300));
+
+    let commit = world.start(append(guard.data(), "b"));
+    let read = world.start(timeout(ms(110), get(other.data(), LOG)));
+
+    world.finish(read).unwrap().unwrap();
+    world.finish(commit).unwrap();
+    assert_eq!(replica.get(LOG).unwrap(), "ab");
+    assert_eq!(touches(&server), 1);
+}
+
+#[test]
+fn a_wait_without_a_count_leaves_the_confirmation_to_the_receipt() {
+    let refusal = Instead::Reply(Value::Error("ERR try later".into()));
+    let stray = Instead::Bytes(b"+1\r\n".into());
+    for instead in [refusal, stray, Instead::Nothing, Instead::HangUp] {
+        let world = World::new();
+        let (server, replica, _alice, guard) = replicated(&world);
+        let mut instead = Some(instead);
+        server.intercept(move |it| instead.take_if(|_| it.command == "wait"));
+
+        world.finish(append(guard.data(), "b")).unwrap();
+
+        assert_eq!(replica.get(LOG).unwrap(), "ab");
+        assert_eq!(touches(&server), 1);
+    }
+}
+
+#[test]
+fn a_server_that_may_be_a_proxy_confirms_through_the_receipt() {
+    let world = World::new();
+    let server = world.server();
+    _ = server.add_replica();
+    server.remove_command("hello");
+    let _holder = holder(&world, &(server.url() + "?replicas=1"), LONG);
+    assert_eq!(touches(&server), 1);
+}
+
+#[test]
+fn a_wait_counts_only_at_an_unchanged_primary() {
+    let world = World::new();
+    let cluster = world.cluster(3, 1);
+    let (alice, guard) = holder(&world, &(cluster.url() + "?replicas=1"), LONG);
+    let source = cluster.primary_of("k");
+    source.corrupt_replies(|command, reply| {
+        let delay = if is_data(command) { ms(500) } else { ms(0) };
+        vec![(delay, Instead::Bytes(reply))]
+    });
+    let commit = world.start(append(guard.data(), "b"));
+    world.advance(MOMENT);
+
+    cluster.begin_migration("k", &cluster.primary_of("a")).finish();
+    let _moved = hold(&world, &alice.lock("{k}2"));
+
+    assert_unavailable(world.finish(commit), UNKNOWN);
+}
