@@ -56,8 +56,32 @@ export interface GuardData {
   commit(commands: readonly RedisCommand[]): Promise<void>;
 }
 
+type Commands = readonly RedisCommand[];
+
+/** A reply for each command. */
+type Replies<C extends Commands, Value = string> = { -readonly [I in keyof C]: RedisReply<Value> };
+
+/** The type of `guard.data`. A fake without `readAll` can implement {@link GuardData} alone. */
+export interface FullGuardData extends GuardData {
+  /**
+   * Runs up to 10 000 reads in one step, so they take one round trip and see one state of the data.
+   * It returns a reply for each, as `read` does.
+   * @throws {TenureError} as for `read`, and `invalid` without a command. One failing read fails
+   * the call, and the error names it.
+   * @example
+   * const [isSold, stock] = await guard.data.readAll([
+   *   ["SISMEMBER", "{stock:7}:orders", orderId],
+   *   ["GET", "stock:7"],
+   * ]);
+   */
+  readAll<const C extends Commands>(commands: C): Promise<Replies<C>>;
+
+  /** Like `readAll`, but each value is a `Buffer`. */
+  readAllBuffer<const C extends Commands>(commands: C): Promise<Replies<C, NodeBuffer>>;
+}
+
 /** @internal */
-export class Data implements GuardData {
+export class Data implements FullGuardData {
   readonly #lease: Lease;
   /** Set while a commit is under way. It never rejects. */
   #lastCommit: Promise<unknown> | undefined;
@@ -81,12 +105,29 @@ export class Data implements GuardData {
     return inThisRealm(this.#valueOf(outcome));
   }
 
+  readAll<C extends Commands>(commands: C, ...surplus: unknown[]): Promise<Replies<C>> {
+    return this.#readAll(commands, surplus, false) as Promise<Replies<C>>;
+  }
+
+  readAllBuffer<C extends Commands>(
+    commands: C,
+    ...surplus: unknown[]
+  ): Promise<Replies<C, Buffer>> {
+    return this.#readAll(commands, surplus, true) as Promise<Replies<C, Buffer>>;
+  }
+
+  async #readAll(commands: Commands, surplus: unknown[], wantsBytes: boolean): Promise<unknown> {
+    refuseSurplus(surplus);
+    const { held, dataPrefix } = this.#lease;
+    const words = commandsOf(commands, dataPrefix, '["GET", key]');
+    const outcome = await this.#afterCommits(held.readAllData(words, wantsBytes));
+    return inThisRealm(this.#valueOf(outcome));
+  }
+
   async commit(commands: readonly RedisCommand[], ...surplus: unknown[]): Promise<void> {
     const { held, dataPrefix } = this.#lease;
     const words = commandsOf(commands, dataPrefix);
-    if (surplus.length > 0) {
-      throw invalid("commands", "there are several arguments; pass all commands in one array");
-    }
+    refuseSurplus(surplus);
     const commit = this.#afterCommits(held.commitData(words));
     this.#lastCommit = commit;
     const outcome = await commit;
@@ -115,6 +156,12 @@ export class Data implements GuardData {
       this.#lease.hasReportedLoss = true;
     }
     throw error;
+  }
+}
+
+function refuseSurplus(surplus: unknown[]): void {
+  if (surplus.length > 0) {
+    throw invalid("commands", "there are several arguments; pass all commands in one array");
   }
 }
 

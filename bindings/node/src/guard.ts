@@ -1,7 +1,7 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 
 import { time } from "./arguments.js";
-import { Data, type GuardData } from "./data.js";
+import { Data, type FullGuardData, type GuardData } from "./data.js";
 import { addDisposal } from "./disposal.js";
 import { hasCode } from "./errors.js";
 import type { Lease } from "./lease.js";
@@ -31,7 +31,7 @@ export abstract class BaseGuard {
   /** Releases in the background at the end of `using`, and reports nothing. */
   declare [Symbol.dispose]: () => void;
   readonly #lease: Lease;
-  #data: GuardData | undefined;
+  #data: FullGuardData | undefined;
 
   /** @internal */
   constructor(lease: Lease) {
@@ -103,7 +103,7 @@ export abstract class BaseGuard {
    * Reads and writes Redis data only while this lease lasts. It needs no Redis client.
    * @example await guard.data.commit([["SET", "stock:7", left - 1]]);
    */
-  get data(): GuardData {
+  get data(): FullGuardData {
     return (this.#data ??= new Data(this.#lease));
   }
 

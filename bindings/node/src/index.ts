@@ -2,7 +2,7 @@
 
 export { Client, type ClientOptions } from "./client.js";
 export type { Credentials } from "./credentials.js";
-export type { GuardData, RedisReply } from "./data.js";
+export type { FullGuardData, GuardData, RedisReply } from "./data.js";
 export { type ErrorCode, type LossReason, TenureError } from "./errors.js";
 export type { ClientEvent, EventLevel } from "./events.js";
 export type { Guard, SetGuard } from "./guard.js";

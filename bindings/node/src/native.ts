@@ -103,6 +103,7 @@ export interface Held {
   commit(commands: Key[][]): Call<RedisCall>;
   /** These two use the engine's own connections. They copy their arguments at once. */
   readData(command: Key[], wantsBytes: boolean): Call<unknown>;
+  readAllData(commands: Key[][], wantsBytes: boolean): Call<unknown>;
   commitData(commands: Key[][]): Call<null>;
   fence(dialect: string): Outcome<SqlFence>;
 }

@@ -19,21 +19,27 @@ export type RedisCommand = readonly [
   ...rest: (string | number | bigint | Uint8Array)[],
 ];
 
+const WRITE_EXAMPLE = '["SET", key, value]';
+
 /** @internal */
-export function commandsOf(commands: unknown, keyPrefix: Key | undefined): Key[][] {
+export function commandsOf(
+  commands: unknown,
+  keyPrefix: Key | undefined,
+  example = WRITE_EXAMPLE,
+): Key[][] {
   if (!Array.isArray(commands)) {
-    throw wrongType("commands", 'an array such as [["SET", key, value]]', commands);
+    throw wrongType("commands", `an array such as [${example}]`, commands);
   }
   // `map` alone would skip the holes of an array.
   return Array.from(commands).map((command: unknown, index) => {
-    return prefixed(wordsOf(`commands[${index}]`, command), keyPrefix);
+    return prefixed(wordsOf(`commands[${index}]`, command, example), keyPrefix);
   });
 }
 
 /** @internal */
-export function wordsOf(name: string, command: unknown): Key[] {
+export function wordsOf(name: string, command: unknown, example = WRITE_EXAMPLE): Key[] {
   if (!Array.isArray(command)) {
-    throw wrongType(name, 'an array such as ["SET", key, value]', command);
+    throw wrongType(name, `an array such as ${example}`, command);
   }
   return Array.from(command).map((word: unknown, index) => wordOf(name, index, word));
 }

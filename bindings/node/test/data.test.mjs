@@ -23,6 +23,10 @@ function invalid(message) {
   return { code: "invalid", message };
 }
 
+function wrongType(message) {
+  return { name: "TypeError", message };
+}
+
 /** A stock of 10, and the guard of its lock. */
 async function openShop(t, address = url) {
   const stock = uniqueKey();
@@ -36,6 +40,13 @@ async function openShop(t, address = url) {
 async function assertAllFail(data, stock, expected) {
   await assert.rejects(data.read("GET", stock), expected);
   await assert.rejects(data.readBuffer("GET", stock), expected);
+  await assert.rejects(
+    data.readAll([
+      ["GET", stock],
+      ["TTL", stock],
+    ]),
+    expected,
+  );
   await assert.rejects(data.commit([["DECR", stock]]), expected);
 }
 
@@ -101,6 +112,49 @@ test("replies are those of a plain call of ioredis", async (t) => {
   assert.deepEqual((await data.read("HGETALL", hash)).slice(0, 2), ["é", "\uFEFF库存\0🔒"]);
 });
 
+test("several reads keep each null in its place", async (t) => {
+  const { data } = await openShop(t);
+  const hash = uniqueKey();
+  await server.hset(hash, "a", "é");
+  const none = ["GET", uniqueKey()];
+  const reads = [none, ["HMGET", hash, "x", "a", "y"], ["HLEN", hash], ["SMEMBERS", none[1]], none];
+  const repliesWith = (value) => [null, [null, value, null], 1, [], null];
+  assert.deepEqual(await data.readAll(reads), repliesWith("é"));
+  assert.deepEqual(await data.readAllBuffer(reads), repliesWith(Buffer.from("é")));
+  assert.deepEqual(await data.readAll([none, none]), [null, null]);
+  for (const read of reads) {
+    assert.deepEqual(await data.readAll([read]), [await data.read(...read)]);
+  }
+});
+
+test("one failing read fails the call, and is named", async (t) => {
+  const { stock, data } = await openShop(t);
+  const good = ["GET", stock];
+  await assert.rejects(data.readAll([good, ["HLEN", stock]]), invalid(/2 \(HLEN\).*WRONGTYPE/));
+  await assert.rejects(data.readAll([good, ["DEL", stock]]), invalid(/command 2 \(DEL\)/));
+  assert.deepEqual(await data.readAll([good]), ["10"]);
+});
+
+test("a bad list of reads is refused before anything is sent", async (t) => {
+  const proxy = await startProxy(t);
+  const { data } = await openShop(t, proxy.url);
+  const good = ["GET", uniqueKey()];
+  for (const [args, expected] of [
+    [["GET a"], wrongType(/^commands: .*\[\["GET", key]]/)],
+    [[new Set([good])], wrongType(/^commands: /)],
+    [[good], wrongType(/^commands\[0]: .*\["GET", key]/)],
+    [[[good, ["GET", undefined]]], wrongType(/^commands\[1]\[1]: /)],
+    [[good, good], invalid(/one array/)],
+    [[[good], [good]], invalid(/one array/)],
+    [[[]], invalid(/the read is empty/)],
+    [[new Array(10_001).fill(good)], invalid(/limit is 10000/)],
+  ]) {
+    await assert.rejects(data.readAll(...args), expected);
+    await assert.rejects(data.readAllBuffer(...args), expected);
+  }
+  assert.ok(!proxy.requests.includes(good[1]));
+});
+
 test("lists belong to the realm that has loaded the package, as under Jest", async (t) => {
   const main = async ({ require, assert, url, OPTIONS, key }) => {
     const vm = require("node:vm");
@@ -129,6 +183,8 @@ test("lists belong to the realm that has loaded the package, as under Jest", asy
     const lock = new Client(url, OPTIONS).lock(`${key}:lock`);
     const entries = await lock.run(({ data }) => data.read("XRANGE", key, "-", "+"));
     assert.deepEqual(entries, vm.runInContext('[["1-1", ["a", "b"]]]', context));
+    const replies = await lock.run(({ data }) => data.readAll([["XLEN", key]]));
+    assert.deepEqual(replies, vm.runInContext("[1]", context));
   };
   const key = uniqueKey();
   await server.xadd(key, "1-1", "a", "b");
@@ -160,7 +216,6 @@ test("bad or oversized input is refused before anything is sent", async (t) => {
   const proxy = await startProxy(t);
   const { data } = await openShop(t, proxy.url);
   const key = uniqueKey();
-  const wrongType = (message) => ({ name: "TypeError", message });
   for (const [commands, expected] of [
     [undefined, wrongType(/^commands: /)],
     [server, wrongType(/^commands: /)],
@@ -252,6 +307,8 @@ for (const [name, open] of [
       assert.equal(await server.get((keyPrefix ?? "") + stock), "9");
       const set = client.lockAll([uniqueKey(), uniqueKey()]);
       assert.equal(await set.run(({ data }) => data.read("GET", stock)), "9");
+      const reads = ["GET", "EXISTS"].map((name) => [name, stock]);
+      assert.deepEqual(await set.run(({ data }) => data.readAll(reads)), ["9", 1]);
     }
   });
 }
@@ -265,7 +322,8 @@ test("no call overtakes a commit that is not awaited, even a failing one", async
     calls.push(guard.data.commit([["APPEND", stock, reused]]));
   }
   await calls[0];
-  assert.equal(await guard.data.read("GET", stock), "10abcdefgh");
+  const reads = [guard.data.read("GET", stock), guard.data.readAll([["GET", stock]])];
+  assert.deepEqual(await Promise.all(reads), ["10abcdefgh", ["10abcdefgh"]]);
   await Promise.all(calls);
 });
 

@@ -69,7 +69,13 @@ import type { Guard, GuardData, RedisReply, SetGuard, TlsOptions } from "tenure"
 export const tls: TlsOptions = { ca: "…" };
 
 const data: GuardData = { read: async () => "9", readBuffer: async () => null, async commit() {} };
-export const fake: Pick<Guard, "data"> = { data };
+export const fake = { data } as Guard;
+export class FakeData implements GuardData {
+  read = data.read;
+  readBuffer = data.readBuffer;
+  commit = data.commit;
+}
+fake.data = new FakeData();
 export const overClient: Pick<Guard, "read" | "commit"> = {
   read: async (redis, name) => name.trim(),
   commit: async (redis, commands) => void commands.length,
@@ -83,6 +89,16 @@ export async function sell(guard: Guard | SetGuard): Promise<RedisReply> {
   (await guard.data.read("GET", "stock:7")).toString();
   const bytes: RedisReply<Buffer> = await guard.data.readBuffer("GET", "stock:7");
   return guard.data.read("GET", "stock:7");
+}
+
+export async function readSeveral({ data }: Guard, keys: string[]): Promise<RedisReply[]> {
+  const [isSold, stock] = await data.readAll([["SISMEMBER", "orders", 1], ["GET", "stock:7"]]);
+  const bytes: [RedisReply<Buffer>] = await data.readAllBuffer([["GET", "stock:7"]] as const);
+  // @ts-expect-error There is only one reply.
+  const [first, second] = await data.readAll([["GET", "stock:7"]]);
+  // @ts-expect-error It takes a list of commands.
+  await data.readAll(["GET", "stock:7"]);
+  return [isSold, stock, ...(await data.readAll(keys.map((key) => ["GET", key])))];
 }
 
 class Unlucky extends TenureError {
@@ -123,6 +139,7 @@ for (const [moduleResolution, module, names] of [
       module,
       moduleResolution,
       strict: true,
+      noUncheckedIndexedAccess: true,
       target: "es2022",
       lib: ["es2022", "esnext.disposable"],
       types: ["node"],

@@ -9,8 +9,6 @@ from . import _arguments
 from ._errors import Invalid
 from ._log import logger
 
-_EXAMPLE = '[("SET", key, 9)]'
-
 
 class Codec(NamedTuple):
     """Gives the same bytes and text as redis-py with these settings."""
@@ -28,16 +26,22 @@ class Codec(NamedTuple):
             )
         return [self._word(word, name) for word in words]
 
-    def commands(self, commands: Iterable[Sequence[object]]) -> list[list[bytes]]:
+    def reads(self, commands: Iterable[Sequence[object]]) -> list[list[bytes]]:
+        return self._commands(commands, '[("GET", a), ("GET", b)]')
+
+    def writes(self, commands: Iterable[Sequence[object]]) -> list[list[bytes]]:
+        return self._commands(commands, '[("SET", key, 9)]')
+
+    def _commands(self, commands: Iterable[Sequence[object]], example: str) -> list[list[bytes]]:
         # A set has no order, and a dict would lose its values.
         is_other_iterable = isinstance(commands, (str, bytes, set, frozenset, dict))
         if is_other_iterable or not isinstance(commands, Iterable):
-            raise _arguments.wrong_type("commands", f"a list such as {_EXAMPLE}", commands)
+            raise _arguments.wrong_type("commands", f"a list such as {example}", commands)
         encoded = []
         for number, words in enumerate(commands, 1):
             name = f"command {number}"
             if not isinstance(words, (tuple, list)):
-                raise _arguments.wrong_type(name, f"a tuple or a list, as in {_EXAMPLE}", words)
+                raise _arguments.wrong_type(name, f"a tuple or a list, as in {example}", words)
             encoded.append(self.command(words, name))
         return encoded
 
@@ -82,8 +86,8 @@ class WarningCodec(Codec):
         if decode is None and not self._has_warned:
             self._has_warned = True
             logger.warning(
-                "guard.data.read returns bytes, since decode_responses has no effect in an "
-                "address; pass decode=True to read for text, or decode=False to keep the bytes"
+                "guard.data returns bytes, since decode_responses has no effect in an "
+                "address; pass decode=True to a read for text, or decode=False to keep the bytes"
             )
         return super().decodes(decode)
 

@@ -54,6 +54,26 @@ class Data:
         reply = wait(call)
         return codec.decoded(reply) if decodes else reply
 
+    def read_all(
+        self, commands: Iterable[Sequence[object]], /, *, decode: bool | None = None
+    ) -> list[Any]:
+        """Runs reads, such as ``[("GET", a), ("GET", b)]``, and returns a reply for each.
+
+        They run in one step, so they take one round trip and see one state of the data.
+        The replies and ``decode`` are as for `read`.
+
+        Raises:
+            Refused: The lease has ended.
+            Invalid: As for `read`; or there is no command, or more than 10 000. One failing read
+                fails the call, and the error names it.
+            Unavailable: The server has not answered, or an earlier commit's outcome is unknown.
+        """
+        codec = self._guard._codec
+        decodes = codec.decodes(decode)
+        call = self._guard._held.read_all_data(codec.reads(commands))
+        replies = wait(call)
+        return [codec.decoded(reply) for reply in replies] if decodes else replies
+
     def commit(self, commands: Iterable[Sequence[object]], /) -> None:
         """Runs writes, such as ``[("SET", key, 9)]``, in one step and at most once.
 
@@ -66,7 +86,7 @@ class Data:
             Invalid: As for `read`; or a command has failed, and only those before it have run.
             Unavailable: The writes may have been applied.
         """
-        call = self._guard._held.commit_data(self._guard._codec.commands(commands))
+        call = self._guard._held.commit_data(self._guard._codec.writes(commands))
         wait(call)
 
 

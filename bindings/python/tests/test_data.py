@@ -62,6 +62,46 @@ def test_replies_are_plain_and_text_on_request(data, key):
     assert data.read("HGETALL", f"{key}:none") == []
 
 
+def test_several_reads_keep_each_nil_in_its_place(data, key):
+    data.commit([("HSET", key, "a", "é")])
+    none = ("GET", f"{key}:none")
+    reads = [none, ["HMGET", key, "x", "a", "y"], ("HLEN", key), ("SMEMBERS", none[1]), none]
+    assert data.read_all(reads) == [None, [None, "é".encode(), None], 1, [], None]
+    assert data.read_all(iter(reads), decode=True) == [None, [None, "é", None], 1, [], None]
+    assert data.read_all([none, none]) == [None, None]
+    for read in reads:
+        assert data.read_all([read]) == [data.read(*read)]
+
+
+def test_one_failing_read_fails_the_call_and_is_named(data, key):
+    data.commit([("SET", key, 9)])
+    with pytest.raises(tenure.Invalid, match=r"command 2 \(HLEN\).*WRONGTYPE"):
+        data.read_all([("GET", key), ("HLEN", key)])
+    with pytest.raises(tenure.Invalid, match=r"command 2 \(DEL\)"):
+        data.read_all([("GET", key), ("DEL", key)])
+    assert data.read_all([("GET", key)]) == [b"9"]
+
+
+def test_a_bad_list_of_reads_sends_nothing(connect, proxy, key):
+    good = ("GET", f"{key}:data")
+    with connect(proxy.url).lock(key).acquire() as guard:
+        for commands, kind, words in [
+            ("GET a", TypeError, '^commands: .*"GET".*not str'),
+            ({good}, TypeError, "^commands: .*not set"),
+            (list(good), TypeError, '^command 1: .*a tuple or a list.*"GET"'),
+            ([good, ("GET", None)], tenure.Invalid, "^command 2: .*not NoneType"),
+            ([], tenure.Invalid, "the read is empty"),
+            ([good] * 10_001, tenure.Invalid, "limit is 10000"),
+        ]:
+            with pytest.raises(kind, match=words):
+                guard.data.read_all(commands)
+        with pytest.raises(TypeError, match="positional arguments"):
+            guard.data.read_all(good, good)
+        with pytest.raises(TypeError, match=r"^decode: "):
+            guard.data.read_all([good], decode="gbk")
+    assert good[1].encode() not in proxy.requests
+
+
 def test_values_are_written_as_redis_py_writes_them(data, server, key):
     values = ["票", b"\0\r\n\xff", bytearray(b"a"), memoryview(b"b"), -(2**70), 0.1, 2.0, 1e100]
     data.commit(("RPUSH", key, value) for value in values)
@@ -153,6 +193,9 @@ def test_each_exclusive_guard_has_data_with_the_copied_decoding(copy_of, server,
         with acquire() as guard:
             guard.data.commit([("INCR", key)])
             assert guard.data.read("GET", key) == server.get(key)
+            assert guard.data.read_all([("GET", key)]) == [server.get(key)]
+        with pytest.raises(tenure.Refused, match="released"):
+            guard.data.read_all([("GET", key)])
         with pytest.raises(tenure.Refused, match="released"):
             guard.data.commit([("INCR", key)])
     assert server.get(key) == "6"
@@ -165,6 +208,7 @@ def test_from_redis_keeps_the_encoding_of_the_data(copy_of, library, url, key, l
         guard.data.commit([("SET", key, "票🎫")])
         assert guard.data.read("GET", key) == "票?"
         assert guard.data.read("GET", key, decode=False) == "票?".encode("gbk")
+        assert guard.data.read_all([("GET", key)], decode=False) == ["票?".encode("gbk")]
 
 
 @pytest.mark.parametrize(
@@ -212,6 +256,7 @@ def test_each_setup(connect, key, lock_key, setup):
     with client.lock(lock_key).acquire() as guard:
         guard.data.commit([("SET", key, 9)])
         assert guard.data.read("GET", key) == b"9"
+        assert guard.data.read_all([("GET", key), ("GET", f"{{{key}}}:none")]) == [b"9", None]
 
 
 def test_locks_that_cannot_guard_data(client, connect, key, lock_key):
@@ -240,6 +285,8 @@ async def test_no_call_follows_a_cancelled_commit(proxy, key, lock_key):
         proxy.resume()
         with pytest.raises(tenure.Unavailable, match="earlier commit"):
             await guard.data.read("GET", key)
+        with pytest.raises(tenure.Unavailable, match="earlier commit"):
+            await guard.data.read_all([("GET", key)])
     # Not even the end of the lease turns this into a refusal.
     with pytest.raises(tenure.Unavailable, match="earlier commit"):
         await guard.data.commit([("SET", key, 2)])

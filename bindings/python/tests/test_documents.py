@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+import tenure
 from support import OPTIONS, TTL
 
 ROOT = Path(__file__).parents[3]
@@ -70,6 +71,25 @@ def test_mypy_accepts_the_recipes_and_finds_a_commit_without_await(tmp_path):
     assert errors == [("forgetful", "unused-coroutine")], done.stdout + done.stderr
 
 
+def test_the_recipes_for_redis_pass_strict_mypy(tmp_path):
+    recipes = [code for code in snippets("docs/fencing.md") if "read_all" in code]
+    assert len(recipes) == 2
+    command = [sys.executable, "-m", "mypy", "--strict", "-c", "\n".join(recipes)]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+def test_the_reference_reads_writes_and_deletes_several_keys(blocking, server, key):
+    page = {"tenure": tenure}
+    exec(snippets("docs/guarded-writes.md")[0], page)
+    a, b, c = keys = [f"{{{key}}}:{name}" for name in "abc"]
+    with blocking.lock(f"{{{key}}}:lock").acquire() as guard:
+        page["mset"](guard, {a: "1", c: "3"})
+        assert page["mget"](guard, [a, b, c]) == [b"1", None, b"3"]
+        page["delete"](guard, keys)
+    assert server.exists(*keys) == 0
+
+
 def test_the_recipe_for_owners_names(url, key):
     page = {}
     exec(snippets("docs/migration-tables.md")[0].replace(PRINTED_ADDRESS, url), page)
@@ -112,6 +132,7 @@ def test_a_holder_keeps_its_lock_while_cloud_tokens_expire(url, server, key):
         ("docs/python.md", "docs/zh-CN/python.md"),
         ("docs/addresses.md", "docs/zh-CN/addresses.md"),
         ("docs/fencing.md", "docs/zh-CN/fencing.md"),
+        ("docs/guarded-writes.md", "docs/zh-CN/guarded-writes.md"),
         ("docs/python-reference.md", "docs/zh-CN/python-reference.md"),
         ("docs/recipes.md", "docs/zh-CN/recipes.md"),
         ("docs/migrating.md", "docs/zh-CN/migrating.md"),

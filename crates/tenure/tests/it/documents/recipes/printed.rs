@@ -4,11 +4,12 @@ use tenure::data::cmd;
 async fn deduct(client: &tenure::Client, order_id: &str) -> Result<bool, tenure::error::WorkError> {
     let lock = client.lock("{stock:7}:lock").max_wait(Duration::from_secs(5)).max_hold(Duration::from_secs(60));
     lock.run_fallible(async |lease| {
-        let is_sold: bool = lease.data().read(cmd("SISMEMBER", "{stock:7}:orders").arg(order_id)).await?;
+        let reads = [cmd("SISMEMBER", "{stock:7}:orders").arg(order_id), cmd("GET", "stock:7")];
+        let (is_sold, stock): (bool, Option<i64>) = lease.data().read_all(reads).await?;
         if is_sold {
             return Ok(true);
         }
-        let left: i64 = lease.data().read(cmd("GET", "stock:7")).await?;
+        let left = stock.ok_or("stock:7 is missing")?;
         if left > 0 {
             lease.data().commit([cmd("SET", "stock:7").arg(left - 1), cmd("SADD", "{stock:7}:orders").arg(order_id)]).await?;
         }
