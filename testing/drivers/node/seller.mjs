@@ -18,12 +18,18 @@ const isGuarded = mode === "guarded";
 const input = createInterface(process.stdin).on("close", () => process.exit());
 const answers = input[Symbol.asyncIterator]();
 
-/** Keeps the stock on the lock's own servers, behind `read` and `commit`. */
+/** Keeps the stock on the lock's own servers, behind `readAll` and `commit`. */
 class GuardedShop {
   /** Deducts one item, and stores the sale. */
   async sell(guard, sale) {
     await checkpoint("reading", sale);
-    const left = await guard.data.read("GET", STOCK);
+    const [last, left] = await guard.data.readAll([
+      ["LINDEX", SALES, -1],
+      ["GET", STOCK],
+    ]);
+    if (last === sale) {
+      throw new Error("the sale is not new");
+    }
     await checkpoint("writing", sale);
     await guard.data.commit(writesOf(sale, left));
   }

@@ -24,12 +24,15 @@ data = urlsplit(data_url)
 
 
 class GuardedShop:
-    """Keeps the stock on the lock's own servers, behind `read` and `commit`."""
+    """Keeps the stock on the lock's own servers, behind `read_all` and `commit`."""
 
     def sell(self, guard: tenure.Guard, sale: str) -> None:
         """Deducts one item, and stores the sale."""
         checkpoint("reading", sale)
-        left = int(guard.data.read("GET", STOCK))
+        last, stock = guard.data.read_all([("LINDEX", SALES, -1), ("GET", STOCK)], decode=True)
+        if last == sale:
+            raise RuntimeError("the sale is not new")
+        left = int(stock)
         checkpoint("writing", sale)
         guard.data.commit([("SET", STOCK, left - 1), ("RPUSH", SALES, sale)])
 

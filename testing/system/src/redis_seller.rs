@@ -100,7 +100,11 @@ fn is_refusal(error: &Trouble) -> bool {
 /// Deducts one item, and stores the sale.
 async fn sell_guarded(guard: &LockGuard, sale: &str) -> Result<(), Trouble> {
     checkpoint("reading", sale).await;
-    let left: i64 = guard.data().read(cmd("GET", STOCK)).await?;
+    let reads = [cmd("LINDEX", SALES).arg(-1_i64), cmd("GET", STOCK)];
+    let (last, left): (Option<String>, i64) = guard.data().read_all(reads).await?;
+    if last.as_deref() == Some(sale) {
+        return Err("the sale is not new".into());
+    }
     checkpoint("writing", sale).await;
     let writes = [cmd("SET", STOCK).arg(left - 1), cmd("RPUSH", SALES).arg(sale)];
     Ok(guard.data().commit(writes).await?)

@@ -118,12 +118,19 @@ func openShop(data string, isGuarded bool) shop {
 	return sqlShop{db, tenure.MySQL, isGuarded}
 }
 
-// Keeps the stock on the lock's own servers, behind Read and Commit.
+// Keeps the stock on the lock's own servers, behind ReadAll and Commit.
 type guardedShop struct{}
 
 func (guardedShop) sell(ctx context.Context, guard *tenure.Guard, sale string) error {
 	checkpoint("reading", sale)
-	left, err := guard.Data().Read(ctx, "GET", stockKey).Int()
+	replies, err := guard.Data().ReadAll(ctx, []any{"LINDEX", salesKey, -1}, []any{"GET", stockKey})
+	if err != nil {
+		return err
+	}
+	if replies[0].Val() == sale {
+		return errors.New("the sale is not new")
+	}
+	left, err := replies[1].Int()
 	if err != nil {
 		return err
 	}

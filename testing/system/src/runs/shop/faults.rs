@@ -2,7 +2,7 @@
 
 use std::thread::sleep;
 
-use tenure_testkit::ServerKind;
+use tenure_testkit::{Server, ServerKind};
 
 use super::books::{SALES, STOCK};
 use super::seller::Checkpoint::{self, Reading, Writing};
@@ -11,7 +11,7 @@ use super::tap::Tap;
 use super::{Setting, Shop, Writes};
 use crate::runs::failovers::{Failover, reconnect, restart, starve_replicas, take_over};
 use crate::runs::run::wait_until;
-use crate::runs::stage::{DETECTION, Site, info};
+use crate::runs::stage::{DETECTION, HOST, Site, info, order, port_of, replicate};
 
 /// Stops each seller in each way, and loses a reply of each.
 pub(super) fn disturb_sellers(shop: &Shop<'_>) {
@@ -33,6 +33,12 @@ pub(super) fn disturb_sellers(shop: &Shop<'_>) {
 pub(super) fn disturb_servers(shop: &Shop<'_>) {
     let faults: &[fn(&Shop<'_>, &Seller)] = match shop.case.setting {
         Setting::Redis | Setting::Sql(_) => &[],
+        Setting::PairFailovers => &[lose_reply_and_commit],
+        Setting::SentinelFailovers | Setting::ClusterFailovers
+            if shop.case.writes == Writes::Replicated =>
+        {
+            &[promote_lagging_replica, freeze_replica, crash]
+        }
         Setting::SentinelFailovers | Setting::ClusterFailovers => &[promote_lagging_replica, crash],
         Setting::SlotMigrations if shop.case.kind == ServerKind::Redis70 => &[move_keys],
         Setting::SlotMigrations => &[move_keys, move_slot],
@@ -67,7 +73,8 @@ fn stop(shop: &Shop<'_>, seller: &Seller, at: Checkpoint) {
 /// refuse.
 fn stop_with_a_late_request(shop: &Shop<'_>, seller: &Seller, tap: &Tap, at: Checkpoint) {
     // In Redis, the lock's renewals pass the same tap.
-    let word = (shop.case.setting == Setting::Redis).then_some(STOCK);
+    let word =
+        matches!(shop.case.setting, Setting::Redis | Setting::PairFailovers).then_some(STOCK);
     seller.catch(at);
     tap.withhold_request(word, || seller.let_go());
     seller.process.pause();
@@ -118,6 +125,48 @@ fn promote_lagging_replica(shop: &Shop<'_>, seller: &Seller) {
     failover.wait_for_replicas();
 }
 
+/// Neither the seller nor the replica hears of a commit, and a failover then undoes it. The replica
+/// stays connected, so it counts for a `WAIT` behind the resend, which writes nothing.
+fn lose_reply_and_commit(shop: &Shop<'_>, seller: &Seller) {
+    let primary = shop.site.servers.primary_of(STOCK);
+    let standby = shop.site.standby.as_ref().expect("a standby");
+    let tap = seller.tap.as_ref().expect("a tap");
+    let link = Tap::to(port_of(primary));
+    order(standby, &format!("REPLICAOF {HOST} {}", link.port()));
+    wait_for_data(standby);
+    shop.wait_until_each_sells();
+
+    seller.catch(Writing);
+    // The request comes first: a seller that has lost its lease needs the replica for another.
+    tap.withhold_request(Some(SALES), || seller.let_go());
+    link.withhold_replies();
+    tap.lose_reply(SALES, || ());
+    wait_until("the seller has an outcome", || !seller.is_selling());
+    swap_roles(primary, standby);
+    link.deliver();
+    // The sellers know only the first server, which now has the standby's data.
+    swap_roles(standby, primary);
+}
+
+fn swap_roles(primary: &Server, replica: &Server) {
+    order(replica, "REPLICAOF NO ONE");
+    replicate(primary, replica);
+    wait_for_data(primary);
+}
+
+/// A replica's process is stopped during a commit. It finds the commit in its socket afterwards, so
+/// the books would not show a false acknowledgement.
+fn freeze_replica(shop: &Shop<'_>, seller: &Seller) {
+    prepare_failover(shop.site);
+    let replicas = shop.site.servers.replicas_of(STOCK);
+    seller.catch(Writing);
+    let frozen = replicas.first().expect("a replica").freeze_process();
+    let before = seller.sold();
+    seller.finish_sale();
+    assert_eq!(seller.sold(), before, "{:?} has sold without a replica", seller.language);
+    frozen.thaw();
+}
+
 /// The primary is killed, and restarts as a replica.
 fn crash(shop: &Shop<'_>, seller: &Seller) {
     let failover = prepare_failover(shop.site);
@@ -139,11 +188,15 @@ fn crash(shop: &Shop<'_>, seller: &Seller) {
 /// would lose the whole stock.
 pub(super) fn prepare_failover(site: &Site) -> Failover<'_> {
     for replica in site.servers.replicas_of(STOCK) {
-        wait_until("the replica has its data", || {
-            info(replica, "replication").contains("master_link_status:up")
-        });
+        wait_for_data(replica);
     }
     Failover::of(&site.servers)
+}
+
+pub(super) fn wait_for_data(replica: &Server) {
+    wait_until("the replica has its data", || {
+        info(replica, "replication").contains("master_link_status:up")
+    });
 }
 
 /// The slot moves key by key. For a while, the stock is on one node and its lock on another.

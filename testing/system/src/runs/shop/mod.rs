@@ -66,16 +66,19 @@ enum Setting {
     SentinelFailovers,
     ClusterFailovers,
     SlotMigrations,
+    /// A primary and one replica, where taps fit before the sellers and the replica.
+    PairFailovers,
 }
 
 impl Setting {
-    const ALL: [Self; 6] = [
+    const ALL: [Self; 7] = [
         Self::Redis,
         Self::Sql(SqlKind::Postgres),
         Self::Sql(SqlKind::MariaDb),
         Self::SentinelFailovers,
         Self::ClusterFailovers,
         Self::SlotMigrations,
+        Self::PairFailovers,
     ];
 
     fn name(self) -> &'static str {
@@ -87,6 +90,7 @@ impl Setting {
             Self::SentinelFailovers => "sentinel",
             Self::ClusterFailovers => "cluster",
             Self::SlotMigrations => "migration",
+            Self::PairFailovers => "pair",
         }
     }
 
@@ -95,6 +99,7 @@ impl Setting {
             Self::Redis | Self::Sql(_) => Stage::Server,
             Self::SentinelFailovers => Stage::Sentinel,
             Self::ClusterFailovers | Self::SlotMigrations => Stage::Cluster,
+            Self::PairFailovers => Stage::Pair,
         }
     }
 
@@ -104,7 +109,7 @@ impl Setting {
     }
 
     fn loses_writes(self) -> bool {
-        matches!(self, Self::SentinelFailovers | Self::ClusterFailovers)
+        matches!(self, Self::SentinelFailovers | Self::ClusterFailovers | Self::PairFailovers)
     }
 }
 
@@ -133,6 +138,10 @@ impl Case {
         for (offset, setting) in (0..).zip(Setting::ALL) {
             for kind in selection.kinds(setting.kinds(), seed.wrapping_add(offset)) {
                 let mut add = |writes| cases.push(Self { setting, writes, kind, selection });
+                if setting == Setting::PairFailovers {
+                    add(Writes::Replicated);
+                    continue;
+                }
                 // In CI, one control for each kind of data is enough.
                 if is_full || setting.stage() == Stage::Server {
                     add(Writes::LockAlone);
@@ -237,10 +246,14 @@ impl<'a> Shop<'a> {
             _ => Books::Redis(&site.servers),
         };
         books.fill();
+        if let Some(standby) = &site.standby {
+            faults::wait_for_data(standby);
+        }
         let mut locks = site.servers.url();
         if case.writes == Writes::Replicated {
             let separator = if locks.contains('?') { '&' } else { '?' };
-            let replicas = site.servers.replicas_of(TAG).len();
+            let replicas =
+                if site.standby.is_some() { 1 } else { site.servers.replicas_of(TAG).len() };
             locks = format!("{locks}{separator}replicas={replicas}");
         }
         let mode = if case.is_guarded() { "guarded" } else { "lock_alone" };
@@ -250,12 +263,12 @@ impl<'a> Shop<'a> {
         };
         let hire = |language| {
             // Clusters and sentinels announce their own addresses, so no tap fits before them.
-            let tap = (case.setting.stage() == Stage::Server).then(|| Tap::to(port));
+            let has_tap = matches!(case.setting.stage(), Stage::Server | Stage::Pair);
+            let tap = has_tap.then(|| Tap::to(port));
             let ours = tap.as_ref().map_or(port, Tap::port);
-            let data = data.replace(&format!(":{port}"), &format!(":{ours}"));
-            // Guarded calls go to the lock's address, so that must be the tap's.
-            let locks = if case.setting == Setting::Redis { &data } else { &locks };
-            Seller::hire(language, [locks, &data, mode], seller::TTL, tap)
+            let tapped = |url: &str| url.replace(&format!(":{port}"), &format!(":{ours}"));
+            // In Redis, guarded calls go to the lock's address, so that must be the tap's too.
+            Seller::hire(language, [&tapped(&locks), &tapped(&data), mode], seller::TTL, tap)
         };
         let sellers = case.languages().into_iter().map(hire).collect();
         let shop = Self { case, site, sellers, books };

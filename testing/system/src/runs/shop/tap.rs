@@ -1,4 +1,4 @@
-//! Disturbs a single request of a seller to its data, in any protocol.
+//! Disturbs a single request of a seller to its data, in any protocol, or the link of a replica.
 
 use std::io;
 use std::sync::atomic::AtomicBool;
@@ -23,6 +23,7 @@ enum Order {
     /// The reply to the next request that contains this word, in any case.
     LoseReply(&'static str),
     LosingReply,
+    WithholdReplies,
 }
 
 impl Tap {
@@ -45,12 +46,17 @@ impl Tap {
         wait_until("the seller sends a request", || *lock(&self.order) == Order::Withholding);
     }
 
+    /// Keeps all that the server sends from its client, until [`Tap::deliver`].
+    pub(super) fn withhold_replies(&self) {
+        *lock(&self.order) = Order::WithholdReplies;
+    }
+
     pub(super) fn deliver(&self) {
         *lock(&self.order) = Order::Forward;
     }
 
     /// Lets the server run the first request with this word after `cause`, and then closes that
-    /// connection instead of forwarding the reply.
+    /// connection instead of forwarding the reply. This also delivers a withheld request.
     pub(super) fn lose_reply(&self, word: &'static str, cause: impl FnOnce()) {
         *lock(&self.order) = Order::LoseReply(word);
         cause();
@@ -62,21 +68,27 @@ fn carry(connection: &Relayed, order: &Mutex<Order>) -> io::Result<()> {
     let loses_reply = AtomicBool::new(false);
     let admit_request = |request: &[u8]| {
         let mut current = lock(order);
-        match *current {
-            Order::Withhold(word) if word.is_none_or(|word| contains(request, word)) => {
-                *current = Order::Withholding;
-                drop(current);
-                wait_until("the request may pass", || *lock(order) != Order::Withholding);
-            }
-            Order::LoseReply(word) if contains(request, word) => {
-                *current = Order::LosingReply;
-                loses_reply.store(true, SeqCst);
-            }
-            _ => {}
+        if let Order::Withhold(word) = *current
+            && word.is_none_or(|word| contains(request, word))
+        {
+            *current = Order::Withholding;
+            drop(current);
+            wait_until("the request may pass", || *lock(order) != Order::Withholding);
+            current = lock(order);
+        }
+        if let Order::LoseReply(word) = *current
+            && contains(request, word)
+        {
+            *current = Order::LosingReply;
+            loses_reply.store(true, SeqCst);
         }
         true
     };
-    let outcome = connection.forward(admit_request, |_| !loses_reply.load(SeqCst));
+    let admit_reply = |_: &[u8]| {
+        wait_until("the reply may pass", || *lock(order) != Order::WithholdReplies);
+        !loses_reply.load(SeqCst)
+    };
+    let outcome = connection.forward(admit_request, admit_reply);
     if loses_reply.load(SeqCst) {
         *lock(order) = Order::Forward;
     }
