@@ -28,6 +28,8 @@
 //! It is built for that, unless `TENURE_WHEEL` names an optimized wheel.
 //! Likewise for the Node.js package, unless `TENURE_NODE_PACKAGE` names an optimized build.
 //! The rows of the whole sale need a C compiler named `cc`, for their simulated disks.
+//! `TENURE_BEFORE_RUST` and `TENURE_BEFORE_GO` may name this program and `testing/drivers/go/ours` of
+//! another build, which those rows, except the crowds, then print as further sides.
 //!
 //! The exit code is 0 if all targets are met, 1 if one is missed, 2 for an error, and 3 if the
 //! machine was too busy for a result.

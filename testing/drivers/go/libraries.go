@@ -38,7 +38,7 @@ func library(name string, options redis.UniversalOptions, ttl time.Duration) (fu
 			l.SetExpire(int(ttl.Seconds()))
 			return goZero{l}
 		}, err
-	case "go-redis":
+	case "go-redis", tunedName:
 		return func(key string) lock { return &byHand{client: clients[0], key: key, ttl: ttl} }, nil
 	case "watchdog":
 		return func(key string) lock {

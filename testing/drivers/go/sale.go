@@ -13,8 +13,14 @@ import (
 // As long as a commit of tenure waits.
 const replicaWaitMillis = 1000
 
-func sell(newLock func(key string) lock, data *redis.Client, words []string) (string, error) {
-	return turns.Sale(func(key string) turns.SaleLock { return inSale{inTurns{newLock(key)}, data} }, words)
+func sell(name string, newLock func(key string) lock, data *redis.Client, words []string) (string, error) {
+	return turns.Sale(func(key string) turns.SaleLock {
+		plain := inSale{inTurns{newLock(key)}, data}
+		if name == tunedName {
+			return &tuned{inSale: plain, held: plain.lock.(*byHand)}
+		}
+		return plain
+	}, words)
 }
 
 // A lock for the callers of a sale.
@@ -49,12 +55,20 @@ func (l inSale) Deduct(shop turns.Shop, orderID string) error {
 	if left <= 0 {
 		return turns.ErrSoldOut
 	}
+	return sendAndConfirm(l.queueSale(shop, orderID, left), shop)
+}
+
+func (l inSale) queueSale(shop turns.Shop, orderID string, left int) redis.Pipeliner {
 	// A TxPipeline ends with EXEC, so WAIT would need another round trip.
 	writes := l.data.Pipeline()
 	writes.Do(ctx, "MULTI")
 	writes.Do(ctx, "SET", shop.Stock, left-1)
 	writes.Do(ctx, "SADD", shop.Orders, orderID)
 	writes.Do(ctx, "EXEC")
+	return writes
+}
+
+func sendAndConfirm(writes redis.Pipeliner, shop turns.Shop) error {
 	if shop.Replicas == 0 {
 		_, err := writes.Exec(ctx)
 		return err

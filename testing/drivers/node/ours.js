@@ -43,10 +43,14 @@ async function acquireWithin(key, wait) {
 }
 
 async function deduct(shop, orderId, guard) {
-  if (await guard.data.read("SISMEMBER", shop.orders, orderId)) {
+  const [isSold, stock] = await guard.data.readAll([
+    ["SISMEMBER", shop.orders, orderId],
+    ["GET", shop.stock],
+  ]);
+  if (isSold) {
     throw new Error("the order is not new");
   }
-  const left = Number(await guard.data.read("GET", shop.stock));
+  const left = Number(stock);
   if (left <= 0) {
     throw new Error("sold out");
   }

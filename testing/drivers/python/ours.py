@@ -224,9 +224,12 @@ class AsyncioProgram(Program[tenure.asyncio.Lock, tenure.asyncio.Guard]):
 
     async def deduct(self, sale: Sale, guard: tenure.asyncio.Guard, order_id: str) -> None:
         """Sells one item."""
-        if await guard.data.read("SISMEMBER", sale.orders, order_id):
+        is_sold, stock = await guard.data.read_all(
+            [("SISMEMBER", sale.orders, order_id), ("GET", sale.stock)]
+        )
+        if is_sold:
             raise NotSold("the order is not new")
-        left = int(await guard.data.read("GET", sale.stock) or 0)
+        left = int(stock or 0)
         if left <= 0:
             raise NotSold("sold out")
         await guard.data.commit([("SET", sale.stock, left - 1), ("SADD", sale.orders, order_id)])

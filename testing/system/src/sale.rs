@@ -109,11 +109,11 @@ async fn work_and_release(guard: LockGuard, work: &Work) -> Result<(), Trouble> 
 /// Sells one item to a new order.
 async fn deduct(guard: &LockGuard, stock: &str, orders: &str) -> Result<(), Trouble> {
     let order_id = new_order_id()?;
-    let is_sold: bool = guard.data().read(cmd("SISMEMBER", orders).arg(&order_id)).await?;
+    let reads = [cmd("SISMEMBER", orders).arg(&order_id), cmd("GET", stock)];
+    let (is_sold, left): (bool, i64) = guard.data().read_all(reads).await?;
     if is_sold {
         return Err("the order is not new".into());
     }
-    let left: i64 = guard.data().read(cmd("GET", stock)).await?;
     if left <= 0 {
         return Err("sold out".into());
     }

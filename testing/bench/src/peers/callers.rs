@@ -47,6 +47,18 @@ impl Callers {
                 warm_up: Duration::from_secs(2),
                 work: Work::Sell { replicas: storage.replicas() },
             }),
+            BenchRow::Sale(Demand::Lone, storage) => Some(Self {
+                processes: 1,
+                per_process: 1,
+                warm_up: Duration::from_millis(50),
+                ..Self::of(BenchRow::Sale(Demand::Workers, storage))?
+            }),
+            BenchRow::Sale(Demand::Burst, storage) => Some(Self {
+                per_process: 25,
+                wait_ms: 10_000,
+                warm_up: Duration::ZERO,
+                ..Self::of(BenchRow::Sale(Demand::Workers, storage))?
+            }),
             BenchRow::SlowServer => Some(Self {
                 processes: 60,
                 per_process: 1,

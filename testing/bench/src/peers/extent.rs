@@ -32,9 +32,11 @@ impl Extent {
             BenchRow::CycleFar => (7, 100),
             BenchRow::CycleApart | BenchRow::FiveServers => (7, 100),
             BenchRow::HotKeyFar | BenchRow::HotKey => (3, 1_000),
-            BenchRow::Sale(Demand::Workers, _) => (5, 1_500),
+            BenchRow::Sale(Demand::Workers, _) => (5, 1_000),
+            BenchRow::Sale(Demand::Lone, _) => (7, 300),
+            BenchRow::Sale(Demand::Burst, _) => (5, ARRIVAL_MS),
             // Each round first takes seconds to build up the overload.
-            BenchRow::Sale(Demand::Crowd, _) => (3, 3_000),
+            BenchRow::Sale(Demand::Crowd, _) => (3, 2_000),
             // Few holds happen, and clients pause for seconds.
             BenchRow::SlowServer => (3, 6_000),
             // A whole TTL, in which every lease is renewed several times.
@@ -66,6 +68,7 @@ impl Extent {
             BenchRow::CycleFar | BenchRow::CycleApart | BenchRow::FiveServers => (9, 100),
             BenchRow::HotKeyFar | BenchRow::HotKey => (1, 1_000),
             BenchRow::Semaphore | BenchRow::ReadWrite => (1, 1_000),
+            BenchRow::Sale(Demand::Burst, _) => (1, ARRIVAL_MS),
             BenchRow::Sale(..) => (1, 1_500),
             BenchRow::SlowServer | BenchRow::Cluster => (1, 2_000),
             BenchRow::Readers => (1, 4_000),
@@ -83,5 +86,8 @@ impl Extent {
         }
     }
 }
+
+/// Long enough for each caller of a burst to call, and so short that only the first few call again.
+const ARRIVAL_MS: u64 = 20;
 
 const WARM_UP: Duration = Duration::from_millis(200);

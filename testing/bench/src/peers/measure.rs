@@ -11,7 +11,7 @@ use super::extent::Extent;
 use super::load::{Load, order_to_share};
 use super::readers;
 use super::record::RowRecord;
-use super::row::{BenchRow, HOT_PROCESSES};
+use super::row::{BenchRow, Demand, HOT_PROCESSES};
 use super::sale;
 use super::side::{Side, is_ours};
 use super::stage::{Stage, server_name};
@@ -131,7 +131,12 @@ impl Entrant {
             BenchRow::Burst => self.burst(),
             BenchRow::HotKeyFar | BenchRow::HotKey => self.hot_key(row, stage, extent),
             BenchRow::Semaphore | BenchRow::ReadWrite => self.shares(row, stage, extent),
-            BenchRow::Sale(..) => sale::measure(callers?, &mut self.programs, stage, extent.time),
+            BenchRow::Sale(Demand::Burst, _) => {
+                sale::measure_burst(callers?, &mut self.programs, stage, extent.time)
+            }
+            BenchRow::Sale(demand, _) => {
+                sale::measure(demand, callers?, &mut self.programs, stage, extent.time)
+            }
             BenchRow::SlowServer => {
                 sale::measure_slowed(callers?, &mut self.programs, stage, extent.time)
             }

@@ -1,5 +1,6 @@
 //! `peers`: tenure beside other lock libraries, each in processes of its own.
 
+mod before;
 mod callers;
 mod chart;
 mod choice;
@@ -31,13 +32,14 @@ use tenure_system::{
     OwnClient, Peer, build_go_program, build_node_package, built, install_python_package, named,
 };
 
+use self::before::Before;
 use self::choice::Choice;
 use self::extent::Extent;
 use self::language::Language;
 use self::measure::measure;
 use self::record::{Record, RowRecord};
 use self::row::BenchRow;
-use self::side::{BASELINE, Side, is_ours};
+use self::side::{BASELINE, GO_REDIS, Side, is_ours};
 use crate::{BenchResult, Trouble};
 
 /// Measures the rows. A full run of all rows and libraries writes the file of figures, and the
@@ -78,6 +80,9 @@ pub(crate) fn run(words: &[String]) -> Result<BenchResult, Trouble> {
         sides.push(Side::Package(OwnClient::Node));
     }
     sides.extend(theirs.chain(control));
+    sides.extend(peers.iter().find(|peer| peer.name == GO_REDIS).copied().map(Side::Tuned));
+    let earlier = Before::ALL.into_iter().filter(|before| before.command().is_some());
+    sides.extend(earlier.map(Side::Before));
 
     let is_whole = !is_quick && rows.is_none() && peers.len() == named(&[])?.len();
     let is_published = is_whole || is_merged;
@@ -133,12 +138,15 @@ pub(crate) fn run(words: &[String]) -> Result<BenchResult, Trouble> {
 fn measure_and_print(row: BenchRow, sides: &[Side], extent: Extent) -> Result<RowRecord, Trouble> {
     let began = Instant::now();
     // A thread for each row, since the processors of the last one remain those of its thread.
-    let figures = thread::scope(|scope| {
+    let mut figures = thread::scope(|scope| {
         let row = scope.spawn(|| measure(row, sides, extent));
         row.join().map_err(|_| "the benchmark panicked")?
     })?;
     println!("\n{}, measured in {:.0?}\n", row.name(), began.elapsed());
     println!("{}", table::table(row, &figures, Language::English));
+    for before in Before::ALL {
+        figures.remove(before.name);
+    }
     for (side, why) in &figures.failures {
         if is_ours(side) || side == BASELINE {
             return Err(format!("{side}: {why}").into());

@@ -127,9 +127,15 @@ impl RowRecord {
         }
     }
 
+    /// Drops the figures or the failure of a side.
+    pub(super) fn remove(&mut self, side: &str) {
+        self.samples.values_mut().for_each(|sides| drop(sides.remove(side)));
+        self.failures.remove(side);
+    }
+
     /// Notes why a side has no figures, and drops those that it had.
     pub(super) fn fail(&mut self, side: &str, why: &Trouble) {
-        self.samples.values_mut().for_each(|sides| drop(sides.remove(side)));
+        self.remove(side);
         // An error of its program begins with its name.
         let why = why.to_string();
         let why = why.trim_start_matches(side).trim_start_matches([':', ' ']);

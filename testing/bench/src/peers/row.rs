@@ -57,6 +57,10 @@ pub(super) enum Demand {
     Workers,
     /// So many that most reach their deadlines.
     Crowd,
+    /// One caller, who always finds the lock free.
+    Lone,
+    /// Callers who arrive together, and leave when they are served.
+    Burst,
 }
 
 /// What a write waits for.
@@ -86,13 +90,16 @@ pub(super) const CROWD_SLOW_DISK: BenchRow = BenchRow::Sale(Demand::Crowd, Stora
 const CROWD_REPLICAS: BenchRow = BenchRow::Sale(Demand::Crowd, Storage::Replicas);
 
 impl BenchRow {
-    pub(super) const ALL: [Self; 24] = [
+    pub(super) const ALL: [Self; 27] = [
         SALE_FAST,
         SALE_SLOW_DISK,
         SALE_REPLICAS,
         CROWD_FAST,
         CROWD_SLOW_DISK,
         CROWD_REPLICAS,
+        Self::Sale(Demand::Lone, Storage::FastDisk),
+        Self::Sale(Demand::Lone, Storage::Replicas),
+        Self::Sale(Demand::Burst, Storage::Replicas),
         Self::HotKeyFar,
         Self::CycleFar,
         Self::PairsFar,
@@ -128,6 +135,9 @@ impl BenchRow {
             CROWD_FAST => "crowd-fast",
             CROWD_SLOW_DISK => "crowd-slow-disk",
             CROWD_REPLICAS => "crowd-replicas",
+            Self::Sale(Demand::Lone, Storage::Replicas) => "lone-replicas",
+            Self::Sale(Demand::Lone, _) => "lone-fast",
+            Self::Sale(Demand::Burst, _) => "burst-replicas",
             Self::HotKeyFar => "hot-key-far",
             Self::CycleFar => "cycle-far",
             Self::PairsFar => "pairs-far",
@@ -159,6 +169,7 @@ impl BenchRow {
             Self::CycleFar | Self::CycleApart | Self::FiveServers => &[CYCLE],
             Self::HotKeyFar | Self::HotKey => &HOT_KEY,
             Self::Burst => &BURST,
+            Self::Sale(Demand::Lone, _) => &LONE_SALE,
             Self::Sale(..) => &SALE,
             Self::SlowServer => &[HOLDS, SERVER_PER_ROUND, UNKNOWN],
             Self::Leases => &[SERVER_LOAD, COMMANDS, LOST],
@@ -174,9 +185,9 @@ impl BenchRow {
     /// Whether its table has a column for one of its measures.
     pub(super) fn has_column(self, measure: &Measure) -> bool {
         match self {
-            Self::Sale(Demand::Workers, _) => !FAILED_CALLS.contains(measure),
             // That is always the deadline.
             Self::Sale(Demand::Crowd, _) => *measure != LONGEST_WAIT,
+            Self::Sale(..) => !FAILED_CALLS.contains(measure),
             _ => true,
         }
     }
@@ -201,9 +212,9 @@ impl BenchRow {
         matches!(self, Self::Sale(..) | Self::SlowServer)
     }
 
-    /// The packages run the library's engine, so a crowd needs only Rust and Go.
-    fn is_crowd(self) -> bool {
-        matches!(self, Self::Sale(Demand::Crowd, _))
+    /// The packages run the library's engine, so most sales need only Rust and Go.
+    fn is_for_engines_only(self) -> bool {
+        matches!(self, Self::Sale(Demand::Crowd | Demand::Lone | Demand::Burst, _))
     }
 
     /// Whether the sides reach the server with the round trip of a data center.
@@ -214,7 +225,7 @@ impl BenchRow {
 
     /// Whether it has our Python package.
     pub(super) fn is_for_python(self) -> bool {
-        (self.is_far() && !self.is_crowd()) || self == Self::CycleApart
+        (self.is_far() && !self.is_for_engines_only()) || self == Self::CycleApart
     }
 
     /// Whether it has our Go client.
@@ -226,7 +237,7 @@ impl BenchRow {
 
     /// Whether it has our Node.js package.
     pub(super) fn is_for_node(self) -> bool {
-        self.is_far() && !self.is_crowd()
+        self.is_far() && !self.is_for_engines_only()
     }
 
     pub(super) fn has_chart(self) -> bool {
@@ -302,15 +313,20 @@ pub(super) const SERVER_PER_SALE: Measure = only_in_table(
     Bilingual("server CPU per sale, ms", "每笔成交的服务器 CPU，ms"),
 );
 
-const SALE: [Measure; 7] = [
-    SALES,
-    LONGEST_WAIT,
-    TIMEOUTS,
-    UNKNOWN,
-    only_in_table("fsyncs", Better::Low, Bilingual("fsyncs per sale", "每笔成交的 fsync 数")),
-    only_in_table("requests", Better::Low, Bilingual("requests per sale", "每笔成交的请求数")),
-    SERVER_PER_SALE,
-];
+const FSYNCS: Measure =
+    only_in_table("fsyncs", Better::Low, Bilingual("fsyncs per sale", "每笔成交的 fsync 数"));
+
+const REQUESTS: Measure =
+    only_in_table("requests", Better::Low, Bilingual("requests per sale", "每笔成交的请求数"));
+
+const SALE_TIME: Measure =
+    only_in_table("sale_ms", Better::Low, Bilingual("mean time of a sale, ms", "每笔平均耗时，ms"));
+
+const SALE: [Measure; 7] =
+    [SALES, LONGEST_WAIT, TIMEOUTS, UNKNOWN, FSYNCS, REQUESTS, SERVER_PER_SALE];
+
+const LONE_SALE: [Measure; 7] =
+    [SALE_TIME, LONGEST_WAIT, TIMEOUTS, UNKNOWN, FSYNCS, REQUESTS, SERVER_PER_SALE];
 
 /// A table reports these even if only one round had any.
 pub(super) const FAILED_CALLS: [Measure; 2] = [TIMEOUTS, UNKNOWN];

@@ -1,12 +1,13 @@
 //! The rounds of the whole sale, and those at a slow server.
 
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use tenure_system::{Program, new_key};
 use tenure_testkit::Server;
 
 use super::callers::{Callers, Outcomes};
+use super::row::Demand;
 use super::stage::Stage;
 use crate::Trouble;
 use crate::process::scheduled_time;
@@ -30,6 +31,7 @@ pub(super) fn warm_up(
 
 /// Returns the figures of one round, in the order of the row's measures.
 pub(super) fn measure(
+    demand: Demand,
     callers: Callers,
     programs: &mut [Program],
     stage: &Stage,
@@ -44,6 +46,40 @@ pub(super) fn measure(
     let after = Costs::so_far(stage)?;
     let outcomes = Outcomes::of(programs)?;
     check_stock(stage.only()?, &key, outcomes.all)?;
+    let rate = f64::from(outcomes.held) / time.as_secs_f64();
+    let speed = if demand == Demand::Lone { 1e3 / rate } else { rate };
+    figures(speed, &outcomes, &before, &after)
+}
+
+/// The same for a burst, which counts until its last caller is served.
+pub(super) fn measure_burst(
+    callers: Callers,
+    programs: &mut [Program],
+    stage: &Stage,
+    arrival: Duration,
+) -> Result<Vec<f64>, Trouble> {
+    let key = new_item(stage.only()?);
+    let before = Costs::so_far(stage)?;
+    let began = Instant::now();
+    callers.start(programs, &key, arrival)?;
+    let mut outcomes = Outcomes::of(programs)?;
+    let rate = f64::from(outcomes.all) / began.elapsed().as_secs_f64();
+    let after = Costs::so_far(stage)?;
+    check_stock(stage.only()?, &key, outcomes.all)?;
+    // The programs count no timeout after the arrival, so only the sales can show one.
+    if usize::try_from(outcomes.all / callers.per_process)? < callers.processes {
+        return Err(format!("not every caller was served: {outcomes:?}").into());
+    }
+    outcomes.held = outcomes.all;
+    figures(rate, &outcomes, &before, &after)
+}
+
+fn figures(
+    speed: f64,
+    outcomes: &Outcomes,
+    before: &Costs,
+    after: &Costs,
+) -> Result<Vec<f64>, Trouble> {
     if outcomes.held == 0 {
         return Err(format!("nothing was sold: {outcomes:?}").into());
     }
@@ -54,7 +90,7 @@ pub(super) fn measure(
     let timeouts = f64::from(outcomes.timeouts);
     let per_sale = |count: u64| u32::try_from(count).map(|count| f64::from(count) / sales);
     Ok(vec![
-        sales / time.as_secs_f64(),
+        speed,
         f64::from(outcomes.longest_us) / 1e3,
         timeouts / (sales + timeouts) * 100.0,
         f64::from(outcomes.unknown),
@@ -64,7 +100,7 @@ pub(super) fn measure(
     ])
 }
 
-/// The same at a slow server, which has its usual speed before and after the round.
+/// Measures a round at a slow server, which has its usual speed before and after the round.
 pub(super) fn measure_slowed(
     callers: Callers,
     programs: &mut [Program],

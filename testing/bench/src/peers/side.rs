@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use tenure_system::{OURS, OwnClient, Peer, PeerKind, Program, new_key, python_of_peers};
 
-use super::row::BenchRow;
+use super::before::Before;
+use super::row::{BenchRow, Demand};
 use crate::Trouble;
 
 #[derive(Clone, Copy, Debug)]
@@ -16,7 +17,10 @@ pub(super) enum Side {
     OnCluster,
     /// An API of tenure in another language.
     Package(OwnClient),
+    Before(Before),
     Peer(Peer),
+    /// [`GO_REDIS`] with pipelines in a sale.
+    Tuned(Peer),
     /// [`BASELINE`] once more, to show the measurement error.
     Control(Peer),
 }
@@ -28,6 +32,8 @@ impl Side {
             Self::OnCluster => ON_CLUSTER,
             Self::Package(client) => client.name(),
             Self::Peer(peer) => peer.name,
+            Self::Before(before) => before.name,
+            Self::Tuned(_) => GO_REDIS_TUNED,
             Self::Control(_) => CONTROL,
         }
     }
@@ -37,6 +43,8 @@ impl Side {
         match self {
             Self::Tenure | Self::OnCluster => OURS,
             Self::Package(client) => client.name(),
+            Self::Before(before) => before.client.name(),
+            Self::Tuned(_) => GO_REDIS_TUNED,
             Self::Peer(peer) | Self::Control(peer) => peer.name,
         }
     }
@@ -50,6 +58,9 @@ impl Side {
             // Of the programs in Python, only those for asyncio obey the order `sale`.
             Self::Package(OwnClient::Python) if row.is_by_language() => return false,
             Self::Package(_) => return row.is_for_python(),
+            // Each further side makes the rows of a crowd a minute longer.
+            Self::Before(_) if matches!(row, BenchRow::Sale(Demand::Crowd, _)) => return false,
+            Self::Before(_) | Self::Tuned(_) => return matches!(row, BenchRow::Sale(..)),
             Self::Control(_) => return row.has_control(),
             Self::Peer(peer) => peer,
         };
@@ -76,7 +87,7 @@ impl Side {
     /// Whether its runtime compiles the code while it runs.
     pub(super) fn has_jit(self) -> bool {
         match self {
-            Self::Tenure | Self::OnCluster => false,
+            Self::Tenure | Self::OnCluster | Self::Before(_) | Self::Tuned(_) => false,
             Self::Package(client) => client == OwnClient::Node,
             Self::Peer(peer) | Self::Control(peer) => peer.has_jit(),
         }
@@ -87,7 +98,8 @@ impl Side {
         match self {
             Self::Tenure | Self::OnCluster => Ok(Command::new(env::current_exe()?)),
             Self::Package(client) => client.command(&python_of_peers()),
-            Self::Peer(peer) | Self::Control(peer) => Ok(peer.command()),
+            Self::Before(before) => before.command().ok_or_else(|| "no program is named".into()),
+            Self::Peer(peer) | Self::Tuned(peer) | Self::Control(peer) => Ok(peer.command()),
         }
     }
 
@@ -132,13 +144,19 @@ pub(super) fn reference(row: BenchRow, side: &str) -> &'static str {
     if !row.is_by_language() {
         return BASELINE;
     }
+    if side == GO_REDIS_TUNED {
+        return GO_REDIS;
+    }
+    let side = Before::named(side).map_or(side, |before| before.client.name());
     let pair = PLAIN_LOCKS.into_iter().find(|(ours, plain)| side == *ours || side == *plain);
     pair.map_or(BASELINE, |(_, plain)| plain)
 }
 
 /// Whether the side with this name is tenure, in any language.
 pub(super) fn is_ours(side: &str) -> bool {
-    side == ON_CLUSTER || OwnClient::ALL.iter().any(|client| client.name() == side)
+    side == ON_CLUSTER
+        || Before::named(side).is_some()
+        || OwnClient::ALL.iter().any(|client| client.name() == side)
 }
 
 /// They retry every 100 ms without jitter, and would take ten seconds for each round.
@@ -164,6 +182,7 @@ pub(super) const TENURE_NODE: &str = OwnClient::Node.name();
 pub(super) const IOREDIS: &str = "ioredis";
 pub(super) const REDLOCK: &str = "redlock";
 pub(super) const GO_REDIS: &str = "go-redis";
+const GO_REDIS_TUNED: &str = "go-redis-tuned";
 pub(super) const RUEIDISLOCK: &str = "rueidislock";
 pub(super) const REDSYNC: &str = "redsync";
 pub(super) const REDIS_PY: &str = "redis-py";

@@ -33,14 +33,18 @@ func (l *inSale) AcquireWithin(wait, _ time.Duration) (isHeld bool, err error) {
 
 func (l *inSale) Deduct(shop turns.Shop, orderID string) error {
 	ctx := l.guard.Context()
-	isSold, err := l.guard.Data().Read(ctx, "SISMEMBER", shop.Orders, orderID).Bool()
+	replies, err := l.guard.Data().ReadAll(ctx, []any{"SISMEMBER", shop.Orders, orderID}, []any{"GET", shop.Stock})
+	if err != nil {
+		return err
+	}
+	isSold, err := replies[0].Bool()
 	if err != nil {
 		return err
 	}
 	if isSold {
 		return turns.ErrNotNew
 	}
-	left, err := l.guard.Data().Read(ctx, "GET", shop.Stock).Int()
+	left, err := replies[1].Int()
 	if err != nil {
 		return err
 	}
