@@ -30,6 +30,8 @@ type Client struct {
 
 	// isOneServer says that the server has shown that it is no proxy.
 	isOneServer atomic.Bool
+	// uncontended counts the grants at a first attempt since any lock was found held. Only replicas need it.
+	uncontended atomic.Int64
 
 	// closing ends all waits, and closed then ends all that runs in the background.
 	closing, closed      context.Context

@@ -103,6 +103,13 @@ func (c *connection) checkRole(hello *redis.Cmd) error {
 	return nil
 }
 
+// seemsDirect is false for what may be a proxy. That may resend a script by itself, or change its own connection
+// between two round trips, and WAIT would then follow no write.
+func (c *connection) seemsDirect() bool {
+	t := c.node.transport
+	return t.IsCluster || c.greeting.IsStandalone && !t.AvoidsBatches
+}
+
 // needsTexts reports whether the server has recently refused EVALSHA.
 func (c *connection) needsTexts() bool { return time.Now().Before(c.nextEvalsha) }
 

@@ -1,8 +1,8 @@
 package transport
 
 import (
+	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"strconv"
 	"time"
@@ -171,6 +171,10 @@ func (p pipeline) exchange(ctx context.Context, calls []*call) {
 	if p.replicaLimit() > 0 {
 		// WAIT covers the earlier writes of its own connection.
 		wait = redis.NewCmd(ctx, "wait", replicas, p.replicaLimit().Milliseconds())
+	}
+	// Valkey's replicas lack TCP_NODELAY, so a needless WAIT can delay the one that overlaps it by 40 ms.
+	defersWait := wait != nil && p.seemsDirect() && expectNoGrant(calls)
+	if wait != nil && !defersWait {
 		commands = append(commands, wait)
 	}
 	if p.lane == renewals && p.greeting.HasMode {
@@ -188,9 +192,17 @@ func (p pipeline) exchange(ctx context.Context, calls []*call) {
 		if err == nil {
 			call.err = call.read()
 		}
-		if wait != nil {
-			call.requireReplicas(wait, replicas)
-		}
+	}
+	if wait == nil {
+		return
+	}
+	unconfirmed := needingReplicas(calls)
+	if defersWait && len(unconfirmed) > 0 {
+		// A link never reconnects, so this is still the connection that has written the grants.
+		err = p.roundTrip(ctx, wait)
+	}
+	for _, call := range unconfirmed {
+		call.err = cmp.Or(err, checkWait(wait, replicas))
 	}
 }
 
@@ -223,21 +235,6 @@ func (c *call) read() error {
 	answer, err := wire.Decode(c.request.body, c.number.text, reply)
 	c.answer = &answer
 	return err
-}
-
-// requireReplicas fails a grant, a renewal or the touch of a receipt that too few replicas have. A loss needs none of them.
-func (c *call) requireReplicas(wait *redis.Cmd, replicas int) {
-	for _, member := range c.members {
-		member.requireReplicas(wait, replicas)
-	}
-	if c.err != nil || c.answer == nil || c.answer.Kind != wire.Granted && c.answer.Kind != wire.Renewed {
-		return
-	}
-	count, err := wait.Int()
-	if err == nil && count < replicas {
-		err = wire.Refusal(fmt.Sprintf("only %d of %d replicas have acknowledged the write; check the replication", count, replicas))
-	}
-	c.err = err
 }
 
 // minSilence is more than a healthy server on a busy machine adds to a round trip.

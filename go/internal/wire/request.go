@@ -24,6 +24,8 @@ type Acquire struct {
 	Place Place
 	// OtherLibraries says that such clients poll for the lock, so that the queue gives them turns.
 	OtherLibraries bool
+	// ExpectsNoGrant is not sent. With replicas, it holds WAIT back until the answer is known to need it.
+	ExpectsNoGrant bool
 }
 
 // Place is what a waiter tells the script about itself. It is empty for a single attempt.

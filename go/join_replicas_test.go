@@ -1,0 +1,111 @@
+package tenure
+
+// Joins and polls get a WAIT only if they turn out to be grants.
+
+import (
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"example.com/tenure/internal/wire"
+)
+
+// joiner has one replica and a subscription, so each of its waiters begins with a join.
+func (w *world) joiner() user {
+	w.pretend(answering("wait", "1"))
+	u := w.user()
+	u.apply(WithReplicas(1))
+	w.ok(w.hold(u.lock).Release(w.Context()))
+	u.primary.ListenFor(w.key)
+	awaitIdle()
+	w.check(u.primary.MayQueue(w.key), "there is no subscription")
+	return u
+}
+
+func TestNoWaitFollowsAJoinOrAPollThatWasNoGrant(t *testing.T) {
+	everywhere(t, func(w *world) {
+		u := w.joiner()
+		holder := w.hold(w.user().lock)
+		waits := u.countNamed("wait")
+		waiter := w.wait(w.Context(), u.lock)
+		attempts := u.count(wire.AcquireScript)
+		time.Sleep(ttl)
+		w.check(u.count(wire.AcquireScript) > attempts, "the waiter has not polled")
+		w.check(u.countNamed("wait") == waits, "there were %d WAITs", u.countNamed("wait")-waits)
+
+		u.setLatency(time.Millisecond)
+		w.ok(holder.Release(w.Context()))
+		// The message, and one round trip.
+		w.granted(waiter, 2*time.Millisecond)
+		w.check(u.countNamed("wait") == waits+1, "the hand-over had %d WAITs", u.countNamed("wait")-waits)
+	})
+}
+
+func TestALoneCallerGetsAConfirmedGrantInOneRoundTrip(t *testing.T) {
+	everywhere(t, func(w *world) {
+		u, guard := w.holdWithReplica(new(atomic.Int64), nothingElse)
+		w.ok(guard.Release(w.Context()))
+		u.setLatency(time.Millisecond)
+		w.granted(w.wait(w.Context(), u.lock), time.Millisecond)
+	})
+}
+
+func TestWaitTravelsWithJoinsOnlyWhileLocksAreFree(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		u := w.joiner()
+		for range calmGrants {
+			w.ok(w.hold(u.lock).Release(w.Context()))
+		}
+		u.setLatency(time.Millisecond)
+		w.granted(w.wait(w.Context(), u.lock), time.Millisecond)
+
+		u.setLatency(0)
+		_, err := u.lock.TryAcquire(w.Context())
+		w.fails(err, ErrBusy)
+		waits := u.countNamed("wait")
+		w.wait(w.Context(), u.lock)
+		w.check(len(w.entries()) == 1, "the waiter has not joined")
+		w.check(u.countNamed("wait") == waits, "a WAIT has followed the join")
+	})
+}
+
+func TestAGrantedJoinCountsOnlyWithItsReplicas(t *testing.T) {
+	for _, reply := range []any{"0", wire.Refusal("ERR try later")} {
+		onOneServer(t, func(w *world) {
+			u := w.joiner()
+			w.pretend(answering("wait", reply))
+			u.setLatency(time.Millisecond)
+			waiters := []<-chan outcome{w.wait(w.Context(), u.lock.Reader())}
+			for i := range 40 {
+				waiters = append(waiters, w.wait(w.Context(), u.Lock(fmt.Sprint(w.key, ":", i), Options{TTL: ttl})))
+			}
+			time.Sleep(time.Second)
+			w.check(u.count(wire.AcquireBatchScript) > 0, "there was no batch")
+			for i, waiter := range waiters {
+				w.check(len(waiter) == 0, "waiter %d has returned without a replica", i)
+			}
+			w.pretend(answering("wait", "1"))
+			for _, waiter := range waiters {
+				w.granted(waiter, ttl)
+			}
+		})
+	}
+}
+
+func TestAJoinIsResentIfItsWaitIsLost(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		u := w.joiner()
+		attempts := u.count(wire.AcquireScript)
+		waits := u.countNamed("wait")
+		u.set(func(c command) verdict {
+			if c[0] == "wait" && u.countNamed("wait") == waits+1 {
+				u.cut()
+			}
+			return pass
+		})
+		w.granted(w.wait(w.Context(), u.lock), time.Second)
+		w.check(u.count(wire.AcquireScript) == attempts+2, "the new connection has not written the grant")
+		w.check(u.countNamed("wait") == waits+2, "there were %d WAITs", u.countNamed("wait")-waits)
+	})
+}
