@@ -42,6 +42,37 @@ func (d Data) Read(ctx context.Context, command ...any) *redis.Cmd {
 	return d.leases.read(ctx, d.route(), command)
 }
 
+// ReadAll is [Data.Read] for 1 to 10 000 commands, which take one round trip and see one state of the data.
+// It returns a reply for each, in their order. A missing value is the [redis.Nil] of its own reply, and no error of the call.
+//
+// The errors are those of [Data.Commit], and come without replies. If one read fails, [ErrInvalid] names it.
+func (d Data) ReadAll(ctx context.Context, commands ...[]any) ([]*redis.Cmd, error) {
+	if err := d.check(reading); err != nil {
+		return nil, err
+	}
+	reply, err := d.leases.read(ctx, d.route(), commands...).Result()
+	if err != nil && err != redis.Nil {
+		return nil, err
+	}
+	// The script makes a list only for several commands.
+	values := []any{reply}
+	if len(commands) > 1 {
+		values, _ = reply.([]any)
+	}
+	if len(values) != len(commands) {
+		return nil, d.leases.unapplied(reading, wire.ErrStrayReply)
+	}
+	replies := make([]*redis.Cmd, len(values))
+	for i, value := range values {
+		replies[i] = redis.NewCmd(ctx, commands[i]...)
+		replies[i].SetVal(value)
+		if value == nil {
+			replies[i].SetErr(redis.Nil)
+		}
+	}
+	return replies, nil
+}
+
 // Commit runs the commands that queue adds, in one step, at most once, and only if the lock is still
 // held. Each must write one key on the lock's server and in its database; in a cluster or behind a
 // proxy, that key needs the lock's hash tag. The commands get no replies, and there may be 10 000. With

@@ -43,6 +43,31 @@ func ExampleData() {
 	// Output: <nil> <nil> sold out
 }
 
+func ExampleData_ReadAll() {
+	client, err := tenure.OpenURL("redis://" + os.Getenv("REDIS_ADDR"))
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close()
+
+	lock := client.Lock("{stock:9}:lock", tenure.Options{})
+	err = lock.Run(context.Background(), func(ctx context.Context, guard *tenure.Guard) error {
+		replies, err := guard.Data().ReadAll(ctx, []any{"SCARD", "{stock:9}:orders"}, []any{"GET", "stock:9"})
+		if err != nil {
+			return err
+		}
+		fmt.Println("orders:", replies[0].Val())
+		fmt.Println("the stock is missing:", errors.Is(replies[1].Err(), redis.Nil))
+		return nil
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+	// Output:
+	// orders: 0
+	// the stock is missing: true
+}
+
 // The database has the table of [tenure.FenceTable].
 func ExampleGuard_Fence() {
 	client, err := tenure.OpenURL("redis://127.0.0.1:6379")

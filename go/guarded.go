@@ -62,11 +62,11 @@ func (u usersClient) send(ctx context.Context, call *wire.GuardedCall) (any, err
 	return transport.SendGuarded(ctx, u.rdb, call)
 }
 
-func (l leases) read(ctx context.Context, route dataRoute, command []any) *redis.Cmd {
+func (l leases) read(ctx context.Context, route dataRoute, commands ...[]any) *redis.Cmd {
 	if err := checkDataClient(route.client()); err != nil {
 		return redis.NewCmdResult(nil, l.failure(reading, ErrInvalid, err))
 	}
-	call, err := wire.NewGuardedRead(l.grants(), command)
+	call, err := wire.NewGuardedRead(l.grants(), commands)
 	if err != nil {
 		return redis.NewCmdResult(nil, l.failure(reading, ErrInvalid, err))
 	}
@@ -118,7 +118,9 @@ func (l leases) sendCommit(ctx context.Context, route dataRoute, call *wire.Guar
 		return l.failure(committing, errMaybeApplied, fmt.Errorf(
 			"it took %v or longer, so a retry may have applied it twice", wire.ReceiptTTL))
 	}
-	if err == nil && client.replicas > 0 {
+	if replicated, isReplicated := outcome.(transport.Replicated); isReplicated {
+		outcome = replicated.Reply
+	} else if err == nil && client.replicas > 0 {
 		// Also after a failed command, whose error says that the earlier ones were applied.
 		err = awaitReplicas(ctx, confirmer)
 	}

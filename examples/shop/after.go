@@ -12,12 +12,16 @@ import (
 func (s *seller) sellAfter(ctx context.Context, orderID string) error {
 	lock := s.locks.Lock(lockKey, tenure.Options{TTL: ttl, MaxHold: time.Minute})
 	return lock.RunWithin(ctx, 5*time.Second, func(ctx context.Context, guard *tenure.Guard) error {
+		replies, err := guard.Data().ReadAll(ctx, []any{"SISMEMBER", ordersKey, orderID}, []any{"GET", stockKey})
+		if err != nil {
+			return err
+		}
 		// An earlier try may have sold it, although its buyer got an error.
-		isSold, err := guard.Data().Read(ctx, "SISMEMBER", ordersKey, orderID).Bool()
+		isSold, err := replies[0].Bool()
 		if err != nil || isSold {
 			return err
 		}
-		left, err := guard.Data().Read(ctx, "GET", stockKey).Int()
+		left, err := replies[1].Int()
 		if err != nil {
 			return err
 		}

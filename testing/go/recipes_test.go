@@ -25,11 +25,15 @@ import (
 func deductInRedis(ctx context.Context, client *tenure.Client, orderID string) error {
 	lock := client.Lock("{stock:7}:lock", tenure.Options{MaxHold: time.Minute})
 	return lock.RunWithin(ctx, 5*time.Second, func(ctx context.Context, guard *tenure.Guard) error {
-		isSold, err := guard.Data().Read(ctx, "SISMEMBER", "{stock:7}:orders", orderID).Bool()
+		replies, err := guard.Data().ReadAll(ctx, []any{"SISMEMBER", "{stock:7}:orders", orderID}, []any{"GET", "stock:7"})
+		if err != nil {
+			return err
+		}
+		isSold, err := replies[0].Bool()
 		if err != nil || isSold {
 			return err
 		}
-		left, err := guard.Data().Read(ctx, "GET", "stock:7").Int()
+		left, err := replies[1].Int()
 		if err != nil {
 			return err
 		}

@@ -16,11 +16,14 @@ import (
 
 // SendData runs a guarded call at the primary of its lock, and resends it until ctx ends. Nothing was written after
 // [Refused]. mayResend reports whether the receipt of the first copy still protects another.
+// The value of a commit may be [Replicated].
 func (t *Transport) SendData(ctx context.Context, call *wire.GuardedCall, mayResend func() bool) (any, error) {
 	attempt := dataAttempt{call: call, patience: firstDataPatience, mayResend: mayResend}
 	mayHaveWritten := false
 	clientLimitEnd := time.Now().Add(clientLimitPatience)
 	for pause := time.Duration(0); ; pause = min(2*pause+minResendPause, maxResendPause) {
+		// A copy that finds its receipt writes nothing, so its WAIT would succeed without any replica.
+		attempt.wantsWait = t.Replicas > 0 && call.IsCommit() && !mayHaveWritten
 		value, err := t.tryData(ctx, attempt)
 		if err == nil || err == redis.Nil {
 			return value, err
@@ -41,6 +44,10 @@ func (t *Transport) SendData(ctx context.Context, call *wire.GuardedCall, mayRes
 	}
 }
 
+// Replicated wraps the reply to a commit that the replicas have confirmed in the same round trip. Any other
+// commit needs its [Confirmer].
+type Replicated struct{ Reply any }
+
 // dataAttempt is one copy of a call.
 type dataAttempt struct {
 	call *wire.GuardedCall
@@ -50,6 +57,8 @@ type dataAttempt struct {
 	needsNewConnection bool
 	isResend           bool
 	mayResend          func() bool
+	// wantsWait says that a WAIT behind this copy would cover the commit.
+	wantsWait bool
 }
 
 func (a dataAttempt) next(err error) dataAttempt {
@@ -78,11 +87,17 @@ func (a dataAttempt) mayPassLater(err error) bool {
 }
 
 func (t *Transport) tryData(ctx context.Context, attempt dataAttempt) (any, error) {
-	primary := t.directory.primaryOf(attempt.call.PlacedKeys[0])
+	lock := attempt.call.PlacedKeys[0]
+	primary := t.directory.primaryOf(lock)
 	if primary == nil {
 		return nil, &Failure{Outcome: NotSent, Cause: errNoPrimary}
 	}
-	return primary.sendData(ctx, attempt)
+	value, err := primary.sendData(ctx, attempt)
+	if replicated, isReplicated := value.(Replicated); isReplicated && t.directory.primaryOf(lock) != primary {
+		// The replicas of a former primary say nothing about its successor.
+		return replicated.Reply, err
+	}
+	return value, err
 }
 
 // pause reports false if the caller has left, or the transport is closed.

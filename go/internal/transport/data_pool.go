@@ -10,8 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"example.com/tenure/internal/connect"
 	"example.com/tenure/internal/wire"
 )
@@ -157,13 +155,14 @@ func (c *dataConnection) run(ctx context.Context, attempt dataAttempt) (any, err
 	timer := silence.checkLater(0)
 	stop := context.AfterFunc(ctx, c.close)
 
-	value, err := SendGuarded(ctx, c, attempt.call)
+	exchange := &dataExchange{dataConnection: c, sendsWait: attempt.wantsWait && c.seemsDirect()}
+	value, err := SendGuarded(ctx, exchange, attempt.call)
 
 	timer.Stop()
 	wasSilent := silence.isOver.Swap(true)
 	wasCancelled := !stop()
 	hasNoReply := c.isBroken && OutcomeOf(err) == Unknown
-	c.isBroken = c.isBroken || wasSilent || wasCancelled
+	c.isBroken = c.isBroken || wasSilent || wasCancelled || exchange.hasWaitFailed
 	switch {
 	case errors.Is(err, connect.ErrOverLimit) && !attempt.call.IsCommit():
 		return nil, wire.ErrLargeReply
@@ -171,38 +170,11 @@ func (c *dataConnection) run(ctx context.Context, attempt dataAttempt) (any, err
 		return nil, ctx.Err()
 	case hasNoReply && wasSilent:
 		return nil, errSilentData
+	case err == nil && exchange.isReplicated:
+		return Replicated{value}, nil
 	default:
 		return value, err
 	}
-}
-
-func (c *dataConnection) Eval(ctx context.Context, text string, keys []string, args ...any) *redis.Cmd {
-	return c.callScript(ctx, "eval", text, keys, args)
-}
-
-func (c *dataConnection) EvalSha(ctx context.Context, hash string, keys []string, args ...any) *redis.Cmd {
-	if c.needsTexts() {
-		return c.Eval(ctx, wire.GuardedScript.Text, keys, args...)
-	}
-	command := c.callScript(ctx, "evalsha", hash, keys, args)
-	c.learnFrom(command.Err())
-	return command
-}
-
-func (c *dataConnection) callScript(ctx context.Context, verb, script string, keys []string, args []any) *redis.Cmd {
-	words := append(make([]any, 0, 3+len(keys)+len(args)), verb, script, len(keys))
-	for _, key := range keys {
-		words = append(words, key)
-	}
-	command := redis.NewCmd(ctx, append(words, args...)...)
-	// Beforehand, since a hook may panic.
-	c.isBroken = true
-	if err := c.roundTrip(ctx, command); err != nil {
-		command.SetErr(err)
-		return command
-	}
-	c.isBroken = false
-	return command
 }
 
 // silenceWatch closes a connection that receives no byte for as long as its patience.

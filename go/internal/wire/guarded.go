@@ -38,7 +38,7 @@ func (g GrantID) RowName() string {
 	return hex.EncodeToString(digest[:])
 }
 
-// GuardedCall is one read or one commit.
+// GuardedCall is one commit, or the reads of one script.
 type GuardedCall struct {
 	Keys []string
 	// GrantCount is the script's first argument, and MoreArgs are the others.
@@ -54,19 +54,18 @@ type GuardedCall struct {
 	names []string
 }
 
-// NewGuardedRead checks the form of the command.
-func NewGuardedRead(grants []GrantID, command []any) (*GuardedCall, error) {
-	return newGuardedCall(grants, [][]any{command}, 0)
+// NewGuardedRead checks the form of the commands. The reply is that of a single command, or a list for several.
+func NewGuardedRead(grants []GrantID, commands [][]any) (*GuardedCall, error) {
+	if len(commands) == 0 {
+		return nil, errors.New("the read is empty; give it at least one command")
+	}
+	return newGuardedCall(grants, commands, 0)
 }
 
 // NewGuardedCommit checks the form of the commands, and adds a receipt.
 func NewGuardedCommit(grants []GrantID, commands [][]any) (*GuardedCall, error) {
 	if len(commands) == 0 {
 		return nil, errors.New("the commit is empty; queue its commands on the function's argument")
-	}
-	if len(commands) > maxCommands {
-		return nil, fmt.Errorf("the commit has %d commands, and would block the server; the limit is %d, so give "+
-			"each command several values, or split the work", len(commands), maxCommands)
 	}
 	call, err := newGuardedCall(grants, commands, ReceiptTTL)
 	if err != nil {
@@ -93,6 +92,10 @@ func (t TouchReceipt) Encode(bool) Call {
 }
 
 func newGuardedCall(grants []GrantID, commands [][]any, keepsReceipt time.Duration) (*GuardedCall, error) {
+	if len(commands) > maxCommands {
+		return nil, fmt.Errorf("the call has %d commands, and would block the server; the limit is %d, so give "+
+			"each command several values, or split the work", len(commands), maxCommands)
+	}
 	call := &GuardedCall{}
 	call.GrantCount = strconv.Itoa(len(grants))
 	call.MoreArgs = []any{keepsReceipt.Milliseconds()}
@@ -193,7 +196,7 @@ func (m Migrating) Error() string {
 		"; if the migration is stuck, run `redis-cli --cluster fix`"
 }
 
-// maxCommands limits a commit, during which the server does nothing else, not even the renewal of its lease.
+// maxCommands limits a call, during which the server does nothing else, not even the renewal of its lease.
 const maxCommands = 10_000
 
 // ReceiptTTL outlasts the default retries of the Redis clients.

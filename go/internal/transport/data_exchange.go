@@ -1,0 +1,65 @@
+package transport
+
+import (
+	"context"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"example.com/tenure/internal/wire"
+)
+
+// dataExchange is the [Scripter] for one copy of a call on a connection for data.
+type dataExchange struct {
+	*dataConnection
+	sendsWait bool
+	// isReplicated is about the latest script only, since the WAIT behind a NOSCRIPT follows no write.
+	isReplicated bool
+	// hasWaitFailed ends the connection, since a demoted server hangs up after its UNBLOCKED.
+	hasWaitFailed bool
+}
+
+func (e *dataExchange) Eval(ctx context.Context, text string, keys []string, args ...any) *redis.Cmd {
+	return e.callScript(ctx, "eval", text, keys, args)
+}
+
+func (e *dataExchange) EvalSha(ctx context.Context, hash string, keys []string, args ...any) *redis.Cmd {
+	if e.needsTexts() {
+		return e.Eval(ctx, wire.GuardedScript.Text, keys, args...)
+	}
+	command := e.callScript(ctx, "evalsha", hash, keys, args)
+	e.learnFrom(command.Err())
+	return command
+}
+
+func (e *dataExchange) callScript(ctx context.Context, verb, script string, keys []string, args []any) *redis.Cmd {
+	words := append(make([]any, 0, 3+len(keys)+len(args)), verb, script, len(keys))
+	for _, key := range keys {
+		words = append(words, key)
+	}
+	command := redis.NewCmd(ctx, append(words, args...)...)
+	// Beforehand, since a hook may panic.
+	e.isBroken = true
+	if err := e.send(ctx, command); err != nil {
+		command.SetErr(err)
+		return command
+	}
+	e.isBroken = false
+	return command
+}
+
+// send makes one round trip. A refusal of WAIT leaves the script's reply valid.
+func (e *dataExchange) send(ctx context.Context, script *redis.Cmd) error {
+	if !e.sendsWait {
+		return e.roundTrip(ctx, script)
+	}
+	replicas := e.node.transport.Replicas
+	wait := redis.NewCmd(ctx, "wait", replicas, commitWait.Milliseconds())
+	err := e.roundTrip(ctx, script, wait)
+	e.isReplicated = err == nil && checkWait(wait, replicas) == nil
+	e.hasWaitFailed = wait.Err() != nil
+	return err
+}
+
+// commitWait is far below firstDataPatience, and as in the other clients. Slower replicas confirm through the receipt.
+const commitWait = 100 * time.Millisecond
