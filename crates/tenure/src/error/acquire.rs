@@ -148,7 +148,8 @@ pub struct NoQuorum {
     /// How many were needed.
     pub needed: usize,
     /// The errors of the servers that neither granted nor refused the lock, or that granted it and
-    /// could not confirm it, in the order of the addresses.
+    /// could not confirm it, in the order of the addresses. If no majority could vote, it also has
+    /// the closed servers that refused.
     pub failed: Vec<NodeError>,
     step: FailedStep,
 }
