@@ -56,6 +56,8 @@ impl Record {
             let mut versions = of.versions.clone();
             versions.retain(|name, _| self.versions.contains_key(name));
             versions.retain(|name, _| run.versions.contains_key(name));
+            // A release measures only the rows that it can have changed.
+            versions.remove(TENURE);
             let versions = versions.iter().map(|(name, version)| format!(", {name} {version}"));
             let versions: String = versions.collect();
             format!("{processors} processors ({processor}), {system}, {server}{versions}")
@@ -73,7 +75,12 @@ impl Record {
         if !self.date.contains(&run.date) {
             self.date = format!("{}, {}", self.date, run.date);
         }
-        self.versions.extend(run.versions.clone());
+        for (name, version) in &run.versions {
+            let listed = self.versions.entry(name.clone()).or_insert_with(|| version.clone());
+            if !listed.split(", ").any(|earlier| earlier == version) {
+                *listed = format!("{listed}, {version}");
+            }
+        }
         self.rows.extend(run.rows.clone());
         self.rows.retain(|name, _| BenchRow::named(name).is_ok());
     }
@@ -304,7 +311,7 @@ mod tests {
     fn a_merge_keeps_the_other_rows_and_needs_the_same_machine_and_versions() {
         let record = |row: BenchRow, date: &str, version: &str| Record {
             date: date.to_owned(),
-            versions: [(TENURE.to_owned(), version.to_owned())].into(),
+            versions: [(BASELINE.to_owned(), version.to_owned())].into(),
             rows: [(row.name().to_owned(), RowRecord::default())].into(),
             ..Record::default()
         };
@@ -317,6 +324,18 @@ mod tests {
         assert_eq!(file.date, "Monday, Friday");
         assert!(file.ensure_comparable(&record(BenchRow::Readers, "Friday", "2")).is_err());
         assert!(file.ensure_comparable(&Record { processors: 64, ..run }).is_err());
+    }
+
+    #[test]
+    fn a_merge_lists_each_version_of_tenure_once() {
+        let mut file = Record::default();
+        for version in ["1", "2", "2"] {
+            let versions = [(TENURE.to_owned(), version.to_owned())].into();
+            let run = Record { versions, ..Record::default() };
+            file.ensure_comparable(&run).unwrap();
+            file.merge(&run);
+        }
+        assert_eq!(file.versions[TENURE], "1, 2");
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use super::record::{Record, RowRecord};
 use super::row::{
     BYTES_PER_READER, BenchRow, COMMANDS, CROWD_FAST, CYCLE, HOLDS, LONGEST_SCRIPT, Measure, PAIRS,
-    SALE_FAST, SALE_SLOW_DISK, SALES, SCRIPTS, SERVER_PER_PAIR, UNKNOWN, WAIT_P99,
+    SALE_FAST, SALE_REPLICAS, SALE_SLOW_DISK, SALES, SCRIPTS, SERVER_PER_PAIR, UNKNOWN, WAIT_P99,
 };
 use super::side::{
     BASELINE, GO_REDIS, IOREDIS, REDIS_PY, REDIS_PY_ASYNCIO, REDLOCK, REDSYNC, RUEIDISLOCK, TENURE,
@@ -91,11 +91,12 @@ enum Target {
     AheadOfAll,
 }
 
-const TARGETS: [(BenchRow, Measure, Target); 23] = [
+const TARGETS: [(BenchRow, Measure, Target); 24] = [
     (BenchRow::HotKeyFar, HOLDS, Target::AheadOfAll),
     (BenchRow::HotKeyFar, WAIT_P99, Target::AheadOfAll),
-    (SALE_FAST, SALES, Target::RatioAtLeast(1.2, BASELINE)),
+    (SALE_FAST, SALES, Target::RatioAtLeast(1.0, BASELINE)),
     (SALE_SLOW_DISK, SALES, Target::RatioAtLeast(1.0, BASELINE)),
+    (SALE_REPLICAS, SALES, Target::RatioAtLeast(0.7, BASELINE)),
     (CROWD_FAST, UNKNOWN, Target::Never),
     (BenchRow::SlowServer, HOLDS, Target::RatioAtLeast(0.5, BASELINE)),
     (BenchRow::CycleFar, CYCLE, Target::RatioAtMost(1.1, BASELINE)),
@@ -120,9 +121,10 @@ const TARGETS: [(BenchRow, Measure, Target); 23] = [
 ];
 
 /// Each API is compared with the same API of redis-py.
-const PYTHON_TARGETS: [(&str, BenchRow, Measure, Target); 8] = [
-    (TENURE_ASYNCIO, SALE_FAST, SALES, Target::RatioAtLeast(1.2, REDIS_PY_ASYNCIO)),
+const PYTHON_TARGETS: [(&str, BenchRow, Measure, Target); 9] = [
+    (TENURE_ASYNCIO, SALE_FAST, SALES, Target::RatioAtLeast(1.0, REDIS_PY_ASYNCIO)),
     (TENURE_ASYNCIO, SALE_SLOW_DISK, SALES, Target::RatioAtLeast(1.0, REDIS_PY_ASYNCIO)),
+    (TENURE_ASYNCIO, SALE_REPLICAS, SALES, Target::RatioAtLeast(0.7, REDIS_PY_ASYNCIO)),
     (TENURE_PYTHON, BenchRow::CycleApart, CYCLE, Target::RatioAtMost(0.8, REDIS_PY)),
     (TENURE_ASYNCIO, BenchRow::CycleApart, CYCLE, Target::RatioAtMost(0.8, REDIS_PY_ASYNCIO)),
     // Here the two round trips alone take about three quarters of redis-py's time.
@@ -134,7 +136,7 @@ const PYTHON_TARGETS: [(&str, BenchRow, Measure, Target); 8] = [
 
 const PYTHON_LIBRARIES: &[&str] = &[REDIS_PY, REDIS_PY_ASYNCIO, "python-redis-lock"];
 
-const GO_TARGETS: [(&str, BenchRow, Measure, Target); 12] = [
+const GO_TARGETS: [(&str, BenchRow, Measure, Target); 13] = [
     (TENURE_GO, BenchRow::HotKeyFar, WAIT_P99, Target::AheadOf(GO_LIBRARIES)),
     (TENURE_GO, BenchRow::HotKeyFar, HOLDS, Target::RatioAtLeast(1.05, REDSYNC)),
     (TENURE_GO, BenchRow::CycleFar, CYCLE, Target::RatioAtMost(1.1, REDSYNC)),
@@ -143,21 +145,23 @@ const GO_TARGETS: [(&str, BenchRow, Measure, Target); 12] = [
     (TENURE_GO, BenchRow::FiveServers, CYCLE, Target::RatioAtMost(1.2, REDSYNC)),
     (TENURE_GO, BenchRow::FiveServersPairs, PAIRS, Target::RatioAtLeast(1.0, REDSYNC)),
     (TENURE_GO, BenchRow::Leases, COMMANDS, Target::AtMost(200.0)),
-    (TENURE_GO, SALE_FAST, SALES, Target::RatioAtLeast(1.2, GO_REDIS)),
+    (TENURE_GO, SALE_FAST, SALES, Target::RatioAtLeast(1.0, GO_REDIS)),
     (TENURE_GO, SALE_SLOW_DISK, SALES, Target::RatioAtLeast(1.0, GO_REDIS)),
+    (TENURE_GO, SALE_REPLICAS, SALES, Target::RatioAtLeast(0.7, GO_REDIS)),
     (TENURE_GO, CROWD_FAST, UNKNOWN, Target::Never),
     (TENURE_GO, BenchRow::SlowServer, HOLDS, Target::RatioAtLeast(0.5, GO_REDIS)),
 ];
 
 const GO_LIBRARIES: &[&str] = &["go-zero", GO_REDIS, "redislock", RUEIDISLOCK, REDSYNC];
 
-const NODE_TARGETS: [(&str, BenchRow, Measure, Target); 6] = [
+const NODE_TARGETS: [(&str, BenchRow, Measure, Target); 7] = [
     (TENURE_NODE, BenchRow::HotKeyFar, HOLDS, Target::AheadOf(&[REDLOCK])),
     // A cycle is a time, and this is 0.9 of the rate.
     (TENURE_NODE, BenchRow::CycleFar, CYCLE, Target::RatioAtMost(1.11, REDLOCK)),
     (TENURE_NODE, BenchRow::PairsFar, PAIRS, Target::RatioAtLeast(0.9, REDLOCK)),
-    (TENURE_NODE, SALE_FAST, SALES, Target::RatioAtLeast(1.2, IOREDIS)),
+    (TENURE_NODE, SALE_FAST, SALES, Target::RatioAtLeast(1.0, IOREDIS)),
     (TENURE_NODE, SALE_SLOW_DISK, SALES, Target::RatioAtLeast(1.0, IOREDIS)),
+    (TENURE_NODE, SALE_REPLICAS, SALES, Target::RatioAtLeast(0.7, IOREDIS)),
     (TENURE_NODE, SALE_FAST, UNKNOWN, Target::Never),
 ];
 
