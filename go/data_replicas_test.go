@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/tenure/internal/transport"
 	"example.com/tenure/internal/wire"
 )
 
@@ -147,5 +148,26 @@ func TestAWaitCountsOnlyAtAnUnchangedPrimary(t *testing.T) {
 		w.check(s.user.primary.PrimaryOf(w.key) != source, "the slot has not moved")
 		w.fails(err, ErrUnavailable)
 		w.mentions(err, "has migrated")
+	})
+}
+
+func TestASlowReplicaDelaysNoRead(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		s := w.replicatedSeller()
+		s.set(func(c command) verdict {
+			if c[0] == "wait" && c[2] == "100" {
+				time.Sleep(100 * time.Millisecond)
+			}
+			return pass
+		})
+		var commits []<-chan error
+		for i := range 2 * transport.MaxDataConnections {
+			guard := w.hold(s.user.Lock(fmt.Sprintf("{%s}:%d", w.key, i), Options{TTL: ttl}))
+			commits = append(commits, inBackground(func() error { return s.deductIn(w.Context(), guard.Data()) }))
+		}
+		w.ok(s.guard.Data().Read(w.deadline(time.Millisecond), "GET", s.stock).Err())
+		for _, commit := range commits {
+			w.ok(<-commit)
+		}
 	})
 }

@@ -59,6 +59,10 @@ func (n *node) sendData(ctx context.Context, attempt dataAttempt) (any, error) {
 		return nil, &Failure{Outcome: NotSent, Cause: err}
 	}
 	defer n.giveBackData(pool, conn)
+	// At a stalled replica, WAIT must not occupy the connections that reads need.
+	if len(pool.inUse) > cap(pool.inUse)/2 {
+		attempt.wantsWait = false
+	}
 	value, err := conn.run(ctx, attempt)
 	if err != nil && attempt.mayPassLater(err) {
 		conn.isBroken = true

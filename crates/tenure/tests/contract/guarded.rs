@@ -78,7 +78,7 @@ impl Form {
                 let data = lease.data_blocking();
                 let left = data.read(cmd("GET", stock))?;
                 let reads = [cmd("GET", format!("{stock}:none")), cmd("GET", stock)];
-                assert_eq!(data.read_all::<Vec<_>>(reads)?, [None, Some(left)]);
+                assert_eq!(data.read_all::<Vec<Option<i64>>>(reads)?, [None, Some(left)]);
                 left
             }
             Self::UsersClient => lease.read_blocking(data, redis::cmd("GET").arg(stock))?,

@@ -81,19 +81,25 @@ fn the_wait_behind_a_missing_script_confirms_nothing_after_a_demotion() {
 }
 
 #[test]
-fn a_slow_replica_confirms_through_the_receipt_and_delays_a_read_only_briefly() {
+fn a_slow_replica_confirms_through_the_receipt_and_delays_no_read() {
     let world = World::new();
-    let (server, replica, alice, guard) = replicated(&world);
-    let other = hold(&world, &alice.lock("{k}2"));
+    let (_server, replica, alice, guard) = replicated(&world);
+    let others: Vec<_> =
+        (0..60).map(|it| hold(&world, &alice.lock(format!("{{k}}{it}")))).collect();
     replica.set_lag(ms(300));
 
-    let commit = world.start(append(guard.data(), "b"));
-    let read = world.start(timeout(ms(110), get(other.data(), LOG)));
+    let mut commits = Vec::new();
+    for (number, other) in others.iter().enumerate() {
+        commits.push(world.start(append(other.data(), "b")));
+        // The first read shares a batch with a commit, and the others meet the busy connections.
+        if number > 0 {
+            world.advance(ms(1));
+        }
+        world.finish(timeout(MOMENT, get(guard.data(), LOG))).unwrap().unwrap();
+    }
 
-    world.finish(read).unwrap().unwrap();
-    world.finish(commit).unwrap();
-    assert_eq!(replica.get(LOG).unwrap(), "ab");
-    assert_eq!(touches(&server), 1);
+    commits.into_iter().for_each(|commit| world.finish(commit).unwrap());
+    assert_eq!(replica.get(LOG).unwrap().len(), 61);
 }
 
 #[test]

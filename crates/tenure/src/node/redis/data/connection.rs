@@ -76,7 +76,8 @@ impl DataConnection {
             queued.is_sent.set(true);
             self.next_id += 1;
         }
-        let replicas = batch.iter().map(|queued| queued.attempt.replicas).max().unwrap_or(0);
+        // Only if all requests want it, since a stalled replica must delay no read.
+        let replicas = batch.iter().map(|queued| queued.attempt.replicas).min().unwrap_or(0);
         let scripts_size = out.len();
         let mut end_id = self.next_id;
         if replicas > 0 {
@@ -179,7 +180,7 @@ fn poll_transfer(
     Poll::Ready(Ok(before - out.len()))
 }
 
-/// `WAIT` delays the reads in its batch, so slower replicas are awaited through the receipt.
+/// `WAIT` occupies its connection, so slower replicas are awaited through the receipt.
 const WAIT_MS: &[u8] = b"100";
 
 /// The bytes to move before renewals and timers run, as on a link.

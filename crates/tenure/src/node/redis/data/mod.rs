@@ -6,7 +6,7 @@
 //! * A large request goes alone. So does the repeat of a read whose reply was too large for a batch.
 //! * Each reply of the script names its request. A server's own error does not, so no reply counts
 //!   before the whole batch is answered.
-//! * With `?replicas=N`, one `WAIT` follows a batch with commits. Its answer counts only for them.
+//! * With `?replicas=N`, one `WAIT` follows a batch that has only commits.
 //! * Nothing is resent here that may have run: the caller decides that.
 
 mod connection;

@@ -61,9 +61,13 @@ impl DataPool {
     /// nothing is sent.
     pub(in crate::node::redis) async fn send(
         self: &Rc<Self>,
-        attempt: DataAttempt,
+        mut attempt: DataAttempt,
         form: Form,
     ) -> Result<DataReply, NodeError> {
+        // At a stalled replica, `WAIT` must not occupy the connections that reads need.
+        if self.open_count.get() >= self.idle.borrow().len() + MAX_CONNECTIONS / 2 {
+            attempt.replicas = 0;
+        }
         let deadline = attempt.deadline;
         let is_sent = Rc::new(Cell::new(false));
         let (caller, answer) = oneshot::channel();
@@ -231,6 +235,9 @@ impl DataPool {
         };
         // This task now takes a batch or dispatches, whichever connection was woken.
         self.is_waking.set(false);
+        if !has_work {
+            self.idle.borrow_mut().retain(|waker| !waker.is_closed());
+        }
         has_work
     }
 
