@@ -12,7 +12,9 @@ import tenure
 import tenure.asyncio
 from tenure import _native
 
-TWINS = sorted(set(tenure.asyncio.__all__) - {"Acquiring", "current_guard"})
+TWINS = sorted(
+    set(tenure.asyncio.__all__) - {"Acquiring", "BatchError", "Batcher", "current_guard"}
+)
 
 
 def public_members(owner):
@@ -67,6 +69,7 @@ def test_annotations_resolve_at_run_time(package):
 
 def test_every_error_is_a_tenure_error_and_only_invalid_a_value_error():
     kinds = {tenure.Busy, tenure.Closed, tenure.Invalid, tenure.Lost, tenure.Unavailable}
+    kinds.add(tenure.asyncio.BatchError)
     assert set(tenure.Error.__subclasses__()) == kinds
     assert [kind for kind in kinds if issubclass(kind, ValueError)] == [tenure.Invalid]
 
