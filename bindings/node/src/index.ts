@@ -1,5 +1,6 @@
 /** A distributed lock for Redis and Valkey. Begin with {@link Client}. */
 
+export { Batcher, type BatcherOptions, BatchError } from "./batcher.js";
 export { Client, type ClientOptions } from "./client.js";
 export type { Credentials } from "./credentials.js";
 export type { FullGuardData, GuardData, RedisReply } from "./data.js";

@@ -63,7 +63,7 @@ test("the manifest for git URLs describes the same package, in the crates' versi
 });
 
 const TYPED_PROGRAM = `
-import { Client, TenureError } from "tenure";
+import { Batcher, Client, TenureError } from "tenure";
 import type { Guard, GuardData, RedisReply, SetGuard, TlsOptions } from "tenure";
 
 export const tls: TlsOptions = { ca: "…" };
@@ -99,6 +99,15 @@ export async function readSeveral({ data }: Guard, keys: string[]): Promise<Redi
   // @ts-expect-error It takes a list of commands.
   await data.readAll(["GET", "stock:7"]);
   return [isSold, stock, ...(await data.readAll(keys.map((key) => ["GET", key])))];
+}
+
+export async function sellInBatches(client: Client): Promise<boolean> {
+  const work = async (guard: Guard, sku: number, orders: Map<string, number>) =>
+    new Map([...orders].map(([id, quantity]) => [id, quantity < 3]));
+  const sales = new Batcher((sku: number) => client.lock("stock:" + sku), work, { wait: 5_000 });
+  // @ts-expect-error An order is a number.
+  await sales.submit(7, "order:1", "two");
+  return sales.submit(7, "order:1", 2);
 }
 
 class Unlucky extends TenureError {

@@ -1,0 +1,274 @@
+// Serves all orders that wait for a lock with one hold. It uses locks only through `Lock.run`.
+
+import { AsyncResource } from "node:async_hooks";
+
+import { onAbort } from "./abort.js";
+import { abortSignal, callback, count, onlyOptions, text } from "./arguments.js";
+import { type ErrorCode, hasCode, invalid, TenureError, typeOf, wrongType } from "./errors.js";
+import type { Guard } from "./guard.js";
+import type { Lock } from "./lock.js";
+import { nextTurn } from "./thread.js";
+
+/** The limits of a `Batcher`. */
+export interface BatcherOptions {
+  /** How long each call waits for the lock, in milliseconds. It must be positive and finite. */
+  wait: number;
+  /** The largest number of orders in a batch: 100 by default. */
+  maxSize?: number | undefined;
+}
+
+/**
+ * A batch has failed, perhaps over another order, and this order may have been stored. All callers
+ * of the batch see the same `cause`, so do not change it.
+ */
+export class BatchError extends Error {
+  override name = "BatchError";
+}
+
+type Work<Key, Order, Result> = (
+  guard: Guard,
+  key: Key,
+  orders: Map<string, Order>,
+) => ReadonlyMap<string, Result> | PromiseLike<ReadonlyMap<string, Result>>;
+
+/** One call of `submit`. */
+interface Call<Key, Order, Result> {
+  readonly id: string;
+  readonly order: Order;
+  /** On the clock of `performance.now`. */
+  readonly deadline: number;
+  readonly resolve: (result: Result) => void;
+  readonly reject: (error: unknown) => void;
+  batch?: Batch<Key, Order, Result>;
+  /** Its first batch needs none: that began no later than the call, so the lock ends it in time. */
+  timer?: NodeJS.Timeout;
+}
+
+interface Batch<Key, Order, Result> {
+  readonly key: Key;
+  /** The calls that can still be withdrawn. */
+  readonly waiting: Set<Call<Key, Order, Result>>;
+  readonly cancellation: AbortController;
+}
+
+/** The same in the clients of all languages. */
+const DEFAULT_MAX_SIZE = 100;
+/** The longest delay of `setTimeout`. */
+const MAX_WAIT = 2 ** 31 - 1;
+
+/** From the work, any other code would wrongly tell a caller that its order was not run. */
+const CODES_FROM_WORK: ErrorCode[] = ["lost", "unavailable"];
+const CODES_FROM_LOCK: ErrorCode[] = [...CODES_FROM_WORK, "busy", "invalid", "closed"];
+
+/** Created at load, since even the constructor may be called within a request. */
+const neutralContext = new AsyncResource("TenureBatch");
+
+/**
+ * Serves many orders with one hold of a lock. A batch is one ordinary acquisition, which orders
+ * join until it is granted or full. Create one batcher in each thread, and share it.
+ * @example
+ * const lockOf = (sku) => client.lock(`{stock:${sku}}:lock`, { maxHold: 60_000 });
+ * const sales = new Batcher(lockOf, sellAll, { wait: 5_000 });
+ * const isSold = await sales.submit(7, orderId, quantity);
+ */
+export class Batcher<Key extends string | number, Order, Result> {
+  readonly #lockOf: (key: Key) => Lock;
+  readonly #work: Work<Key, Order, Result>;
+  readonly #wait: number;
+  readonly #maxSize: number;
+  /** The batches that orders can join. */
+  readonly #open = new Map<Key, Batch<Key, Order, Result>>();
+
+  /**
+   * @param lockOf Returns the lock for a key of `submit`. It must be exclusive.
+   * @param work Gets the orders by their IDs, and returns a `Map` with a result for each ID. It runs
+   * at most once for a batch, and sees no caller's `AsyncLocalStorage`.
+   */
+  constructor(lockOf: (key: Key) => Lock, work: Work<Key, Order, Result>, options: BatcherOptions) {
+    callback("lockOf", lockOf);
+    callback("work", work);
+    const { wait, maxSize = DEFAULT_MAX_SIZE } = onlyOptions(options, ["wait", "maxSize"]);
+    if (typeof wait !== "number") {
+      throw wrongType("wait", "a number of milliseconds", wait);
+    }
+    if (!(wait > 0 && wait <= MAX_WAIT)) {
+      throw invalid("wait", `it must be more than 0 and at most ${MAX_WAIT} ms, not ${wait}`);
+    }
+    this.#lockOf = lockOf;
+    this.#work = work;
+    this.#wait = wait;
+    this.#maxSize = count("maxSize", maxSize);
+  }
+
+  /**
+   * Adds an order to the next batch for this key, and gives its result. If that batch already has
+   * the ID, the call waits for another. `signal` withdraws a waiting order, and the call rejects
+   * with its reason. Once the work has the order, neither `signal` nor `wait` ends the call.
+   * @example await sales.submit(7, orderId, quantity, { signal: request.signal });
+   * @throws {TenureError} After `busy`, `invalid` or `closed`, this call was not run, though another
+   * with its ID may have been. After `lost` or `unavailable`, the order may have been stored.
+   * @throws {BatchError} If `work` or `lockOf` fails, or there is no result for this ID.
+   */
+  async submit(
+    key: Key,
+    id: string,
+    order: Order,
+    options?: { signal?: AbortSignal | null | undefined },
+  ): Promise<Result> {
+    // Objects are compared by identity, so each order would get a batch of its own.
+    if (typeof key !== "string" && typeof key !== "number") {
+      throw wrongType("key", "a string or a number", key);
+    }
+    text("id", id);
+    const signal = abortSignal("signal", onlyOptions(options, ["signal"]).signal);
+    let stopListening: (() => void) | undefined;
+    try {
+      signal?.throwIfAborted();
+      return await new Promise<Result>((resolve, reject) => {
+        const call = { id, order, deadline: performance.now() + this.#wait, resolve, reject };
+        stopListening = signal && onAbort(signal, () => this.#withdraw(call, signal.reason));
+        this.#join(key, call);
+      });
+    } catch (error) {
+      // A caller that retries at once would otherwise block the event loop.
+      await nextTurn();
+      throw error;
+    } finally {
+      stopListening?.();
+    }
+  }
+
+  #join(key: Key, call: Call<Key, Order, Result>): void {
+    const open = this.#open.get(key);
+    call.batch = open && open.waiting.size < this.#maxSize ? open : this.#begin(key);
+    call.batch.waiting.add(call);
+  }
+
+  #begin(key: Key): Batch<Key, Order, Result> {
+    const waiting = new Set<Call<Key, Order, Result>>();
+    const batch = { key, waiting, cancellation: new AbortController() };
+    this.#open.set(key, batch);
+    // Deferred, so that the first call has joined, and `enterWith` cannot change the shared context.
+    void neutralContext.runInAsyncScope(() => Promise.resolve().then(() => this.#run(batch)));
+    return batch;
+  }
+
+  /** Moves a call to the next batch. At its deadline, it gets the error that has sent it there. */
+  #postpone(key: Key, call: Call<Key, Order, Result>, error: Error): void {
+    const left = call.deadline - performance.now();
+    if (left <= 0) {
+      call.reject(error);
+      return;
+    }
+    this.#join(key, call);
+    call.timer = setTimeout(() => this.#withdraw(call, error), Math.ceil(left));
+  }
+
+  /** Does nothing if the work has the order. */
+  #withdraw(call: Call<Key, Order, Result>, reason: unknown): void {
+    const { batch } = call;
+    if (!batch?.waiting.delete(call)) {
+      return;
+    }
+    clearTimeout(call.timer);
+    call.reject(reason);
+    // The lock notices an overload only if it sees that callers give up.
+    if (batch.waiting.size === 0) {
+      this.#seal(batch);
+      batch.cancellation.abort();
+    }
+  }
+
+  /** Closes the batch to new orders, and removes and returns the calls that still wait. */
+  #seal(batch: Batch<Key, Order, Result>): Call<Key, Order, Result>[] {
+    if (this.#open.get(batch.key) === batch) {
+      this.#open.delete(batch.key);
+    }
+    const calls = [...batch.waiting];
+    batch.waiting.clear();
+    for (const call of calls) {
+      clearTimeout(call.timer);
+    }
+    return calls;
+  }
+
+  /** Returns the first call for each ID, and postpones the others. */
+  #take(batch: Batch<Key, Order, Result>, guard: Guard): Call<Key, Order, Result>[] {
+    const taken = new Map<string, Call<Key, Order, Result>>();
+    for (const call of this.#seal(batch)) {
+      if (taken.has(call.id)) {
+        const busy = new TenureError("busy", "another call with this ID had the lock; try again");
+        busy.key = guard.key;
+        busy.holder = "";
+        this.#postpone(batch.key, call, busy);
+      } else {
+        taken.set(call.id, call);
+      }
+    }
+    return [...taken.values()];
+  }
+
+  /** Answers or postpones each call of the batch. It never rejects. */
+  async #run(batch: Batch<Key, Order, Result>): Promise<void> {
+    let taken: Call<Key, Order, Result>[] = [];
+    const serve = async (guard: Guard): Promise<Map<string, Result>> => {
+      taken = this.#take(batch, guard);
+      if (taken.length === 0) {
+        return new Map();
+      }
+      const orders = new Map(taken.map(({ id, order }) => [id, order]));
+      const results = await this.#work(guard, batch.key, orders);
+      if (typeOf(results) !== "Map") {
+        throw wrongType("the work's result", "a Map from IDs to results", results);
+      }
+      // The work may reuse its map before the release has ended.
+      const answered = taken.filter(({ id }) => results.has(id));
+      return new Map(answered.map(({ id }) => [id, results.get(id) as Result]));
+    };
+    try {
+      const lock = checkedLock(this.#lockOf(batch.key));
+      const { signal } = batch.cancellation;
+      const results = await lock.run(serve, { wait: this.#wait, signal });
+      for (const { id, resolve, reject } of taken) {
+        if (results.has(id)) {
+          resolve(results.get(id) as Result);
+        } else {
+          const message = "the work returned no result for this order, which may have been stored";
+          reject(new BatchError(`${message}; return one for each ID`));
+        }
+      }
+    } catch (error) {
+      for (const call of taken) {
+        call.reject(ownError(error, CODES_FROM_WORK));
+      }
+      for (const call of this.#seal(batch)) {
+        // Only a call's first batch times out before the call does. If a later one is unavailable,
+        // the lock has given up early, and joining again would spin.
+        if (hasCode(error, "busy") || (hasCode(error, "unavailable") && !call.timer)) {
+          this.#postpone(batch.key, call, ownError(error, CODES_FROM_LOCK));
+        } else {
+          call.reject(ownError(error, CODES_FROM_LOCK));
+        }
+      }
+    }
+  }
+}
+
+function checkedLock(lock: Lock | undefined): Lock {
+  if (typeof lock?.run !== "function") {
+    // If it comes from an async function, its rejection must not end the process.
+    Promise.resolve(lock).catch(() => undefined);
+    throw wrongType("the result of lockOf", "a lock", lock);
+  }
+  return lock;
+}
+
+/** A new error for one caller: with the same code if that is listed, or else a `BatchError`. */
+function ownError(cause: unknown, codes: ErrorCode[]): Error {
+  if (cause instanceof TenureError && codes.includes(cause.code)) {
+    return Object.assign(new TenureError(cause.code, cause.message, { cause }), cause);
+  }
+  // Without the cause's text, which may describe another customer's order.
+  const message = "the batch failed, and this order may have been stored";
+  return new BatchError(`${message}; see the cause, and retry only with the same ID`, { cause });
+}
