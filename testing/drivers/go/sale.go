@@ -14,12 +14,16 @@ import (
 const replicaWaitMillis = 1000
 
 func sell(name string, newLock func(key string) lock, data *redis.Client, words []string) (string, error) {
-	return turns.Sale(func(key string) turns.SaleLock {
-		plain := inSale{inTurns{newLock(key)}, data}
-		if name == tunedName {
-			return &tuned{inSale: plain, held: plain.lock.(*byHand)}
-		}
-		return plain
+	newPlain := func(key string) inSale { return inSale{inTurns{newLock(key)}, data} }
+	if name != tunedName {
+		return turns.Sale(turns.Seller{NewLock: func(key string) turns.SaleLock { return newPlain(key) }}, words)
+	}
+	return turns.Sale(turns.Seller{
+		NewLock: func(key string) turns.SaleLock { return tune(newPlain(key)) },
+		NewBatcher: func(key string, shop turns.Shop, wait, retry time.Duration) turns.Submit {
+			b := &batcher{newLock: func() *tuned { return tune(newPlain(key)) }, shop: shop, wait: wait, retry: retry}
+			return b.submit
+		},
 	}, words)
 }
 
@@ -55,15 +59,19 @@ func (l inSale) Deduct(shop turns.Shop, orderID string) error {
 	if left <= 0 {
 		return turns.ErrSoldOut
 	}
-	return sendAndConfirm(l.queueSale(shop, orderID, left), shop)
+	return sendAndConfirm(l.queueSale(shop, []string{orderID}, left), shop)
 }
 
-func (l inSale) queueSale(shop turns.Shop, orderID string, left int) redis.Pipeliner {
+func (l inSale) queueSale(shop turns.Shop, orderIDs []string, left int) redis.Pipeliner {
+	add := []any{"SADD", shop.Orders}
+	for _, orderID := range orderIDs {
+		add = append(add, orderID)
+	}
 	// A TxPipeline ends with EXEC, so WAIT would need another round trip.
 	writes := l.data.Pipeline()
 	writes.Do(ctx, "MULTI")
-	writes.Do(ctx, "SET", shop.Stock, left-1)
-	writes.Do(ctx, "SADD", shop.Orders, orderID)
+	writes.Do(ctx, "SET", shop.Stock, left-len(orderIDs))
+	writes.Do(ctx, add...)
 	writes.Do(ctx, "EXEC")
 	return writes
 }

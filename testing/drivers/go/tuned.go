@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/redis/go-redis/v9"
 
@@ -18,24 +19,33 @@ type tuned struct {
 	sentRelease *redis.Cmd
 }
 
+func tune(plain inSale) *tuned { return &tuned{inSale: plain, held: plain.lock.(*byHand)} }
+
 func (l *tuned) Deduct(shop turns.Shop, orderID string) error {
+	return l.deductAll(shop, []string{orderID})
+}
+
+func (l *tuned) deductAll(shop turns.Shop, orderIDs []string) error {
 	reads := l.data.Pipeline()
-	isSold := reads.SIsMember(ctx, shop.Orders, orderID)
+	var areSold []*redis.BoolCmd
+	for _, orderID := range orderIDs {
+		areSold = append(areSold, reads.SIsMember(ctx, shop.Orders, orderID))
+	}
 	stock := reads.Get(ctx, shop.Stock)
 	if _, err := reads.Exec(ctx); err != nil {
 		return err
 	}
-	if isSold.Val() {
+	if slices.ContainsFunc(areSold, (*redis.BoolCmd).Val) {
 		return turns.ErrNotNew
 	}
 	left, err := stock.Int()
 	if err != nil {
 		return err
 	}
-	if left <= 0 {
+	if left < len(orderIDs) {
 		return turns.ErrSoldOut
 	}
-	writes := l.queueSale(shop, orderID, left)
+	writes := l.queueSale(shop, orderIDs, left)
 	// Ahead of WAIT, the release shares the writes' fsync, and the next holder need not wait for the replicas.
 	l.sentRelease = compareAndDelete.Eval(ctx, writes, []string{l.held.key}, l.held.token)
 	return sendAndConfirm(writes, shop)

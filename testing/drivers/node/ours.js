@@ -31,9 +31,9 @@ function keep(key, guard) {
   return "held";
 }
 
-async function acquireWithin(key, wait) {
+async function unlessBusy(call) {
   try {
-    return await lockOf(key).acquire({ wait });
+    return await call;
   } catch (error) {
     if (error.code === "busy") {
       return null;
@@ -42,21 +42,40 @@ async function acquireWithin(key, wait) {
   }
 }
 
-async function deduct(shop, orderId, guard) {
-  const [isSold, stock] = await guard.data.readAll([
-    ["SISMEMBER", shop.orders, orderId],
+function acquireWithin(key, wait) {
+  return unlessBusy(lockOf(key).acquire({ wait }));
+}
+
+function newBatcher(key, wait, shop) {
+  async function sellAll(guard, _key, batch) {
+    const orderIds = [...batch.keys()];
+    await deductAll(shop, orderIds, guard);
+    return new Map(orderIds.map((orderId) => [orderId, true]));
+  }
+
+  const batcher = new tenure.Batcher(lockOf, sellAll, { wait });
+  return (orderId) => unlessBusy(batcher.submit(key, orderId, null));
+}
+
+function deduct(shop, orderId, guard) {
+  return deductAll(shop, [orderId], guard);
+}
+
+async function deductAll(shop, orderIds, guard) {
+  const [stock, ...areSold] = await guard.data.readAll([
     ["GET", shop.stock],
+    ...orderIds.map((orderId) => ["SISMEMBER", shop.orders, orderId]),
   ]);
-  if (isSold) {
+  if (areSold.some(Boolean)) {
     throw new Error("the order is not new");
   }
   const left = Number(stock);
-  if (left <= 0) {
+  if (left < orderIds.length) {
     throw new Error("sold out");
   }
   await guard.data.commit([
-    ["SET", shop.stock, left - 1],
-    ["SADD", shop.orders, orderId],
+    ["SET", shop.stock, left - orderIds.length],
+    ["SADD", shop.orders, ...orderIds],
   ]);
 }
 
@@ -73,7 +92,7 @@ const orders = {
   fence: ([key]) => `fence ${guards.get(key)[0].fencingToken}`,
   detach: ([key]) => guards.get(key).shift().detach(),
   resume: async ([key, token]) => keep(key, await lockOf(key).resume(token)),
-  sale: (words) => sell(words, acquireWithin, deduct),
+  sale: (words) => sell(words, acquireWithin, deduct, newBatcher),
 
   start([key]) {
     waits.set(key, lockOf(key).acquire());

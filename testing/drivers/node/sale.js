@@ -6,11 +6,12 @@ import { setTimeout as sleep } from "node:timers/promises";
  * Returns the answer, when the last call has ended. `acquireWithin` takes a key, a wait and the
  * longest pause between tries. It returns a guard as for `takeTurns`, or null if the lock was busy
  * for the whole wait. `deduct` takes `{ stock, orders, replicas }`, an order ID and that guard, and
- * sells one item or throws.
+ * sells one item or throws. The optional `newBatcher` takes a key, a wait and that shop. It returns
+ * a function that sells to an order ID, and returns null if the lock was busy.
  */
-export async function sell([key, ...words], acquireWithin, deduct) {
+export async function sell([key, ...words], acquireWithin, deduct, newBatcher) {
   const [callers, wait, retry, warmUp, time] = words.slice(0, -2).map(Number);
-  const work = workOf(key, words.slice(-2), deduct);
+  const buy = buyerFor(words.at(-2), Number(words.at(-1)));
   const measuredFrom = performance.now() + warmUp;
   const end = measuredFrom + time;
   let held = 0;
@@ -24,10 +25,10 @@ export async function sell([key, ...words], acquireWithin, deduct) {
     return measuredFrom <= now && now < end;
   }
 
-  async function acquire() {
+  async function timed(ask) {
     const asked = performance.now();
     try {
-      return await acquireWithin(key, wait, retry);
+      return await ask();
     } finally {
       const now = performance.now();
       if (now >= measuredFrom) {
@@ -36,26 +37,45 @@ export async function sell([key, ...words], acquireWithin, deduct) {
     }
   }
 
-  async function buy() {
-    const guard = await acquire();
+  // A buyer returns false if the lock was busy for the whole wait.
+  function buyerFor(work, amount) {
+    if (work === "hold") {
+      return () => buyAlone(() => sleep(amount));
+    }
+    const shop = { stock: `${key}:stock`, orders: `${key}:orders`, replicas: amount };
+    if (work === "sell") {
+      return () => buyAlone((guard) => deduct(shop, randomUUID(), guard));
+    }
+    if (work === "batch" && newBatcher) {
+      const submit = newBatcher(key, wait, shop);
+      return async () => (await timed(() => submit(randomUUID()))) !== null;
+    }
+    throw new Error(`unknown work ${work}`);
+  }
+
+  async function buyAlone(work) {
+    const guard = await timed(() => acquireWithin(key, wait, retry));
     if (guard === null) {
-      timeouts += Number(isMeasuring());
-      return;
+      return false;
     }
     try {
       await work(guard);
     } finally {
       await release(guard);
     }
-    all += 1;
-    held += Number(isMeasuring());
+    return true;
   }
 
   async function call(number) {
     await sleep(((warmUp / 2) * number) / callers);
     while (performance.now() < end) {
       try {
-        await buy();
+        if (await buy()) {
+          all += 1;
+          held += Number(isMeasuring());
+        } else {
+          timeouts += Number(isMeasuring());
+        }
       } catch {
         unknown += 1;
       }
@@ -64,17 +84,6 @@ export async function sell([key, ...words], acquireWithin, deduct) {
 
   await Promise.all(Array.from({ length: callers }, (_, number) => call(number)));
   return `outcomes ${held} ${unknown} ${timeouts} ${Math.round(longest * 1000)} ${all}`;
-}
-
-function workOf(key, [name, amount], deduct) {
-  if (name === "hold") {
-    return () => sleep(Number(amount));
-  }
-  if (name === "sell") {
-    const shop = { stock: `${key}:stock`, orders: `${key}:orders`, replicas: Number(amount) };
-    return (guard) => deduct(shop, randomUUID(), guard);
-  }
-  throw new Error(`unknown work ${name}`);
 }
 
 async function release(guard) {

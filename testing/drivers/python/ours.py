@@ -212,8 +212,28 @@ class AsyncioProgram(Program[tenure.asyncio.Lock, tenure.asyncio.Guard]):
                 loop = Loop(*rest)
                 return await loop.in_tasks([lock.acquire for lock in self._locks_of(loop)])
             case ["sale", *rest]:
-                return await Sale(*rest).run(self, tenure.Error)
+                sale = Sale(*rest)
+                if sale.is_batched:
+                    return await self._sell_in_batches(sale)
+                return await sale.run(self, tenure.Error)
         return self._obey_at_once(words)
+
+    async def _sell_in_batches(self, sale: Sale) -> str:
+        async def sell_all(
+            guard: tenure.asyncio.Guard, _key: str, orders: dict[str, None]
+        ) -> dict[str, bool]:
+            await self.deduct(sale, guard, *orders)
+            return dict.fromkeys(orders, True)
+
+        batcher = tenure.asyncio.Batcher(self._lock, sell_all, wait=sale.wait)
+
+        async def submit(order_id: str) -> bool:
+            try:
+                return await batcher.submit(sale.key, order_id, None)
+            except tenure.Busy:
+                return False
+
+        return await sale.run_in_batches(submit, tenure.Error)
 
     async def acquire_for(self, sale: Sale) -> tenure.asyncio.Guard | None:
         """Returns `None` if the lock was busy for the whole wait."""
@@ -222,17 +242,18 @@ class AsyncioProgram(Program[tenure.asyncio.Lock, tenure.asyncio.Guard]):
         except tenure.Busy:
             return None
 
-    async def deduct(self, sale: Sale, guard: tenure.asyncio.Guard, order_id: str) -> None:
-        """Sells one item."""
-        is_sold, stock = await guard.data.read_all(
-            [("SISMEMBER", sale.orders, order_id), ("GET", sale.stock)]
-        )
-        if is_sold:
+    async def deduct(self, sale: Sale, guard: tenure.asyncio.Guard, *order_ids: str) -> None:
+        """Sells one item to each order."""
+        checks = [("SISMEMBER", sale.orders, order_id) for order_id in order_ids]
+        stock, *are_sold = await guard.data.read_all([("GET", sale.stock), *checks])
+        if any(are_sold):
             raise NotSold("the order is not new")
         left = int(stock or 0)
-        if left <= 0:
+        if left < len(order_ids):
             raise NotSold("sold out")
-        await guard.data.commit([("SET", sale.stock, left - 1), ("SADD", sale.orders, order_id)])
+        await guard.data.commit(
+            [("SET", sale.stock, left - len(order_ids)), ("SADD", sale.orders, *order_ids)]
+        )
 
 
 def answer_for(words: list[str], error: tenure.Error) -> str:

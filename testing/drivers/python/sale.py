@@ -3,7 +3,7 @@
 import asyncio
 import secrets
 import time
-from collections.abc import Awaitable
+from collections.abc import Awaitable, Callable
 from typing import Protocol, TypeVar
 
 
@@ -14,6 +14,10 @@ class Held(Protocol):
 
 
 H = TypeVar("H", bound=Held)
+T = TypeVar("T")
+
+# Sells one item to an order ID, or returns false if the lock was busy for the whole wait.
+Submit = Callable[[str], Awaitable[bool]]
 
 
 class NotSold(Exception):
@@ -35,12 +39,13 @@ class Sale:
 
     def __init__(self, key: str, callers: str, *words: str) -> None:
         *millis, work, amount = words
-        if work not in ("hold", "sell"):
+        if work not in ("hold", "sell", "batch"):
             raise ValueError(f"unknown work {work}")
         self.key = key
         self.stock = f"{key}:stock"
         self.orders = f"{key}:orders"
-        self.replicas = int(amount) if work == "sell" else 0
+        self.replicas = 0 if work == "hold" else int(amount)
+        self.is_batched = work == "batch"
         self.wait, self.retry, self._warm_up, length = (int(word) / 1000 for word in millis)
         self._hold = int(amount) / 1000 if work == "hold" else None
         self._callers = int(callers)
@@ -54,25 +59,41 @@ class Sale:
 
     async def run(self, seller: Seller[H], failure: type[Exception]) -> str:
         """Returns the answer, when the last call has ended."""
-        callers = [self._call(number, seller, failure) for number in range(self._callers)]
+        if self.is_batched:
+            raise ValueError("this library has no batches")
+        return await self._run(lambda: self._buy(seller), failure)
+
+    async def run_in_batches(self, submit: Submit, failure: type[Exception]) -> str:
+        """The same for the work `batch`."""
+        return await self._run(lambda: self._timed(submit(secrets.token_hex(16))), failure)
+
+    async def _run(self, buy: Callable[[], Awaitable[bool]], failure: type[Exception]) -> str:
+        callers = [self._call(number, buy, failure) for number in range(self._callers)]
         await asyncio.gather(*callers)
         longest = round(self._longest * 1_000_000)
         return f"outcomes {self._held} {self._unknown} {self._timeouts} {longest} {self._all}"
 
-    async def _call(self, number: int, seller: Seller[H], failure: type[Exception]) -> None:
+    async def _call(
+        self, number: int, buy: Callable[[], Awaitable[bool]], failure: type[Exception]
+    ) -> None:
         await asyncio.sleep(self._warm_up / 2 * number / self._callers)
         while time.monotonic() < self._end:
             try:
-                await self._buy(seller)
+                self._count(await buy())
             except (failure, NotSold):
                 self._unknown += 1
 
-    async def _buy(self, seller: Seller[H]) -> None:
-        held = await self._acquire(seller)
+    def _count(self, is_served: bool) -> None:
+        if is_served:
+            self._all += 1
+            self._held += int(self._is_measuring())
+        else:
+            self._timeouts += int(self._is_measuring())
+
+    async def _buy(self, seller: Seller[H]) -> bool:
+        held = await self._timed(seller.acquire_for(self))
         if held is None:
-            if self._is_measuring():
-                self._timeouts += 1
-            return
+            return False
         try:
             if self._hold is None:
                 await seller.deduct(self, held, secrets.token_hex(16))
@@ -80,14 +101,12 @@ class Sale:
                 await asyncio.sleep(self._hold)
         finally:
             await held.release()
-        self._all += 1
-        if self._is_measuring():
-            self._held += 1
+        return True
 
-    async def _acquire(self, seller: Seller[H]) -> H | None:
+    async def _timed(self, wait: Awaitable[T]) -> T:
         asked = time.monotonic()
         try:
-            return await seller.acquire_for(self)
+            return await wait
         finally:
             now = time.monotonic()
             if now >= self._measured_from:

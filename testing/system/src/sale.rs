@@ -1,14 +1,15 @@
 //! The order `sale` in tenure's own program: callers with a deadline, at one lock.
 
+use std::collections::HashMap;
 use std::ops::Range;
 use std::thread;
 use std::time::Duration;
 
-use tenure::data::cmd;
-use tenure::error::AcquireError;
-use tenure::{Lock, LockGuard};
+use tenure::data::{Data, cmd};
+use tenure::error::{AcquireError, ErrorKind};
+use tenure::{Batcher, Lease, Lock, LockGuard};
 use tokio::task::{JoinSet, block_in_place};
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::Trouble;
 
@@ -18,18 +19,20 @@ pub(crate) async fn sell(lock: &Lock, key: &str, words: &[&str]) -> Result<Strin
     let numbers: Vec<u32> = numbers.iter().map(|word| word.parse()).collect::<Result<_, _>>()?;
     let [callers, times @ ..] = <[u32; 5]>::try_from(numbers).map_err(|_| "five numbers")?;
     let [wait, _retry, warm_up, time] = times.map(|millis| Duration::from_millis(millis.into()));
-    let work = match *work {
-        "hold" => Work::Hold(Duration::from_millis(amount.parse()?)),
-        "sell" => Work::Sell { stock: format!("{key}:stock"), orders: format!("{key}:orders") },
+    let shop = Shop { stock: format!("{key}:stock"), orders: format!("{key}:orders") };
+    let alone = |work| Buyer::Alone { lock: Box::new(lock.clone()), wait, work };
+    let buyer = match *work {
+        "hold" => alone(Work::Hold(Duration::from_millis(amount.parse()?))),
+        "sell" => alone(Work::Sell(shop)),
+        "batch" => Buyer::InBatch(start_batcher(lock.clone(), shop, wait)?),
         _ => return Err(format!("unknown work {work}").into()),
     };
     let start = Instant::now();
     let measured = start + warm_up..start + warm_up + time;
-    let terms = Terms { wait, work, measured };
     let mut tasks = JoinSet::new();
     for caller in 0..callers {
         let first_call = start + warm_up / 2 * caller / callers;
-        tasks.spawn(call(lock.clone(), first_call, terms.clone()));
+        tasks.spawn(call(buyer.clone(), first_call, measured.clone()));
     }
     let mut sum = Outcomes::default();
     for outcomes in tasks.join_all().await {
@@ -44,16 +47,44 @@ pub(crate) async fn sell(lock: &Lock, key: &str, words: &[&str]) -> Result<Strin
 }
 
 #[derive(Clone)]
-struct Terms {
-    wait: Duration,
-    work: Work,
-    measured: Range<Instant>,
+enum Buyer {
+    Alone { lock: Box<Lock>, wait: Duration, work: Work },
+    InBatch(Batcher<(), (), ()>),
+}
+
+impl Buyer {
+    /// Returns when the wait ended, and false if the lock was busy until then.
+    async fn buy(&self) -> (Instant, Result<bool, Trouble>) {
+        match self {
+            Self::Alone { lock, wait, work } => {
+                let acquired = lock.acquire_within(*wait).await;
+                let answered = Instant::now();
+                let served = match acquired {
+                    Ok(guard) => work_and_release(guard, work).await.map(|()| true),
+                    Err(AcquireError::TimedOut { .. }) => Ok(false),
+                    Err(error) => Err(error.into()),
+                };
+                (answered, served)
+            }
+            Self::InBatch(batcher) => {
+                let served = submit(batcher).await;
+                (Instant::now(), served)
+            }
+        }
+    }
 }
 
 #[derive(Clone)]
 enum Work {
     Hold(Duration),
-    Sell { stock: String, orders: String },
+    Sell(Shop),
+}
+
+/// The keys of a sale's data.
+#[derive(Clone)]
+struct Shop {
+    stock: String,
+    orders: String,
 }
 
 #[derive(Default)]
@@ -65,26 +96,21 @@ struct Outcomes {
     all: u32,
 }
 
-async fn call(lock: Lock, first_call: Instant, terms: Terms) -> Outcomes {
-    let Terms { wait, work, measured } = terms;
+async fn call(buyer: Buyer, first_call: Instant, measured: Range<Instant>) -> Outcomes {
     let mut outcomes = Outcomes::default();
     sleep_until(first_call).await;
     while Instant::now() < measured.end {
         let asked = Instant::now();
-        let acquired = lock.acquire_within(wait).await;
-        let answered = Instant::now();
+        let (answered, served) = buyer.buy().await;
         if answered >= measured.start {
             outcomes.longest = outcomes.longest.max(answered - asked);
         }
-        match acquired {
-            Ok(guard) => match work_and_release(guard, &work).await {
-                Ok(()) => {
-                    outcomes.all += 1;
-                    outcomes.held += u32::from(measured.contains(&Instant::now()));
-                }
-                Err(_) => outcomes.unknown += 1,
-            },
-            Err(AcquireError::TimedOut { .. }) => {
+        match served {
+            Ok(true) => {
+                outcomes.all += 1;
+                outcomes.held += u32::from(measured.contains(&Instant::now()));
+            }
+            Ok(false) => {
                 outcomes.timeouts += u32::from(measured.contains(&answered));
             }
             Err(_) => outcomes.unknown += 1,
@@ -100,25 +126,59 @@ async fn work_and_release(guard: LockGuard, work: &Work) -> Result<(), Trouble> 
             block_in_place(|| thread::sleep(*time));
             Ok(())
         }
-        Work::Sell { stock, orders } => deduct(&guard, stock, orders).await,
+        Work::Sell(shop) => {
+            let order_ids = [new_order_id()?];
+            deduct(guard.data(), shop, &order_ids).await
+        }
     };
     guard.release().await?;
     worked
 }
 
-/// Sells one item to a new order.
-async fn deduct(guard: &LockGuard, stock: &str, orders: &str) -> Result<(), Trouble> {
+/// Its worker ends with its last clone.
+fn start_batcher(lock: Lock, shop: Shop, wait: Duration) -> Result<Batcher<(), (), ()>, Trouble> {
+    let (batcher, worker) = Batcher::<(), (), ()>::pair(
+        move |_| lock.clone(),
+        move |lease, (), orders| sell_all(lease, shop.clone(), orders),
+        wait,
+        None,
+        sleep,
+    )?;
+    tokio::spawn(worker);
+    Ok(batcher)
+}
+
+async fn submit(batcher: &Batcher<(), (), ()>) -> Result<bool, Trouble> {
     let order_id = new_order_id()?;
-    let reads = [cmd("SISMEMBER", orders).arg(&order_id), cmd("GET", stock)];
-    let (is_sold, left): (bool, i64) = guard.data().read_all(reads).await?;
-    if is_sold {
+    match batcher.submit((), &order_id, ()).await {
+        Ok(()) => Ok(true),
+        Err(error) if error.kind() == Some(ErrorKind::Busy) => Ok(false),
+        Err(error) => Err(error.into()),
+    }
+}
+
+async fn sell_all(
+    lease: Lease,
+    shop: Shop,
+    orders: Vec<(String, ())>,
+) -> Result<HashMap<String, ()>, Trouble> {
+    let order_ids: Vec<String> = orders.iter().map(|(id, ())| id.clone()).collect();
+    deduct(lease.data(), &shop, &order_ids).await?;
+    Ok(orders.into_iter().collect())
+}
+
+/// Sells one item to each of these new orders.
+async fn deduct(data: Data, shop: &Shop, order_ids: &[String]) -> Result<(), Trouble> {
+    let mut reads = vec![cmd("GET", &shop.stock)];
+    reads.extend(order_ids.iter().map(|id| cmd("SISMEMBER", &shop.orders).arg(id)));
+    let replies: Vec<usize> = data.read_all(reads).await?;
+    let (stock, are_sold) = replies.split_first().ok_or("no reply")?;
+    if are_sold.contains(&1) {
         return Err("the order is not new".into());
     }
-    if left <= 0 {
-        return Err("sold out".into());
-    }
-    let writes = [cmd("SET", stock).arg(left - 1), cmd("SADD", orders).arg(order_id)];
-    Ok(guard.data().commit(writes).await?)
+    let left = stock.checked_sub(order_ids.len()).ok_or("sold out")?;
+    let writes = [cmd("SET", &shop.stock).arg(left), cmd("SADD", &shop.orders).args(order_ids)];
+    Ok(data.commit(writes).await?)
 }
 
 fn new_order_id() -> Result<String, Trouble> {

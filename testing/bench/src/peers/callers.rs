@@ -23,6 +23,7 @@ pub(super) struct Callers {
 enum Work {
     Hold { millis: u32 },
     Sell { replicas: u8 },
+    Batch { replicas: u8 },
 }
 
 impl Callers {
@@ -46,6 +47,11 @@ impl Callers {
                 retry_ms: 1_000,
                 warm_up: Duration::from_secs(2),
                 work: Work::Sell { replicas: storage.replicas() },
+            }),
+            BenchRow::Sale(Demand::Singles, storage) => Some(Self {
+                processes: 16,
+                per_process: 1,
+                ..Self::of(BenchRow::Sale(Demand::Workers, storage))?
             }),
             BenchRow::Sale(Demand::Lone, storage) => Some(Self {
                 processes: 1,
@@ -71,11 +77,16 @@ impl Callers {
         }
     }
 
+    /// The same callers, with one hold for all who wait in a process.
+    pub(super) fn in_batches(self) -> Self {
+        Self { work: Work::Batch { replicas: self.replicas() }, ..self }
+    }
+
     /// How many must acknowledge a sale.
     pub(super) fn replicas(self) -> u8 {
         match self.work {
             Work::Hold { .. } => 0,
-            Work::Sell { replicas } => replicas,
+            Work::Sell { replicas } | Work::Batch { replicas } => replicas,
         }
     }
 
@@ -91,6 +102,7 @@ impl Callers {
         let work = match self.work {
             Work::Hold { millis } => format!("hold {millis}"),
             Work::Sell { replicas } => format!("sell {replicas}"),
+            Work::Batch { replicas } => format!("batch {replicas}"),
         };
         let order =
             format!("sale {key} {per_process} {wait_ms} {retry_ms} {warm_up} {time} {work}");

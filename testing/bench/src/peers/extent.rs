@@ -20,7 +20,7 @@ pub(super) struct Extent {
 }
 
 impl Extent {
-    /// All rows together take about 30 minutes. The speed of a machine changes within seconds, so
+    /// All rows together take about 35 minutes. The speed of a machine changes within seconds, so
     /// many short rounds give better ratios than a few long ones.
     pub(super) fn full(row: BenchRow) -> Self {
         let (rounds, millis) = match row {
@@ -33,6 +33,7 @@ impl Extent {
             BenchRow::CycleApart | BenchRow::FiveServers => (7, 100),
             BenchRow::HotKeyFar | BenchRow::HotKey => (3, 1_000),
             BenchRow::Sale(Demand::Workers, _) => (5, 1_000),
+            BenchRow::Sale(Demand::Singles, _) => (3, 500),
             BenchRow::Sale(Demand::Lone, _) => (7, 300),
             BenchRow::Sale(Demand::Burst, _) => (5, ARRIVAL_MS),
             // Each round first takes seconds to build up the overload.

@@ -6,6 +6,7 @@ use std::time::Duration;
 use tenure_system::{End, Hold, Program, hand_over, longest_gap, new_key};
 use tenure_testkit::{Monitor, Rng, Server};
 
+use super::batched::batched;
 use super::callers::Callers;
 use super::extent::Extent;
 use super::load::{Load, order_to_share};
@@ -31,6 +32,12 @@ pub(super) fn measure(row: BenchRow, sides: &[Side], extent: Extent) -> Result<R
             Ok(entrant) => entrants.push(entrant),
             Err(trouble) => record.fail(side.name(), &trouble),
         }
+        let Some(name) = batched(side.name(), row) else { continue };
+        let callers = Callers::of(row).ok_or("no callers")?.in_batches();
+        match Entrant::start_callers(name, callers, *side, &stage, extent) {
+            Ok(entrant) => entrants.push(entrant),
+            Err(trouble) => record.fail(name, &trouble),
+        }
     }
     let mut rng = Rng::new(0);
     for _ in 0..extent.rounds {
@@ -42,8 +49,8 @@ pub(super) fn measure(row: BenchRow, sides: &[Side], extent: Extent) -> Result<R
             let figures = entrant.go(row, &stage, extent);
             entrant.settle();
             match &figures {
-                Ok(figures) => record.add(row, entrant.side.name(), figures),
-                Err(trouble) => record.fail(entrant.side.name(), trouble),
+                Ok(figures) => record.add(row, entrant.name, figures),
+                Err(trouble) => record.fail(entrant.name, trouble),
             }
             figures.is_ok()
         });
@@ -56,16 +63,18 @@ pub(super) fn measure(row: BenchRow, sides: &[Side], extent: Extent) -> Result<R
 
 /// A side with the programs that it keeps through all rounds.
 struct Entrant {
+    /// Of its figures. A side that also sells in batches enters twice.
+    name: &'static str,
     side: Side,
+    callers: Option<Callers>,
     programs: Vec<Program>,
 }
 
 impl Entrant {
     /// Starts the programs and warms them up.
     fn start(row: BenchRow, side: Side, stage: &Stage, extent: Extent) -> Result<Self, Trouble> {
-        let time = if side.has_jit() { extent.jit_warm_up } else { extent.warm_up };
         if let Some(callers) = Callers::of(row) {
-            return Self::start_callers(callers, side, stage, time);
+            return Self::start_callers(side.name(), callers, side, stage, extent);
         }
         let count = match row {
             BenchRow::HotKeyFar | BenchRow::HotKey => HOT_PROCESSES,
@@ -78,7 +87,7 @@ impl Entrant {
         };
         let programs =
             (0..count).map(|_| side.start(&stage.ports(side), TTL)).collect::<Result<_, _>>()?;
-        let mut entrant = Self { side, programs };
+        let mut entrant = Self { name: side.name(), side, callers: None, programs };
         if let Some(order) = order_to_share(row) {
             entrant.programs.iter_mut().try_for_each(|program| program.expect(order, "set"))?;
         }
@@ -89,22 +98,23 @@ impl Entrant {
         // a compiler must also see the code that waits.
         let mut load = Load::of(row);
         load.is_shared &= side.has_jit();
-        entrant.turn(load, time)?;
+        entrant.turn(load, warm_up_time(side, extent))?;
         entrant.settle();
         Ok(entrant)
     }
 
     fn start_callers(
+        name: &'static str,
         callers: Callers,
         side: Side,
         stage: &Stage,
-        warm_up: Duration,
+        extent: Extent,
     ) -> Result<Self, Trouble> {
         let port = stage.network.as_ref().ok_or("no proxy")?.port();
         let ttl = if callers.replicas() > 0 { FAILOVER_TTL } else { TTL };
         let mut programs = side.start_many(callers.processes, port, callers.replicas(), ttl)?;
-        sale::warm_up(callers, &mut programs, stage.only()?, warm_up)?;
-        let entrant = Self { side, programs };
+        sale::warm_up(callers, &mut programs, stage.only()?, warm_up_time(side, extent))?;
+        let entrant = Self { name, side, callers: Some(callers), programs };
         entrant.settle();
         Ok(entrant)
     }
@@ -116,7 +126,7 @@ impl Entrant {
 
     /// Returns the figures of one round, in the order of the row's measures.
     fn go(&mut self, row: BenchRow, stage: &Stage, extent: Extent) -> Result<Vec<f64>, Trouble> {
-        let callers = Callers::of(row).ok_or("no callers");
+        let callers = self.callers.ok_or("no callers");
         match row {
             BenchRow::PairsFar
             | BenchRow::Pairs
@@ -281,6 +291,10 @@ impl Entrant {
         let percent = used.as_secs_f64() / extent.time.as_secs_f64() * 100.0;
         Ok(vec![percent, number(sent)? / LEASE_TTL.as_secs_f64(), number(lost)?])
     }
+}
+
+fn warm_up_time(side: Side, extent: Extent) -> Duration {
+    if side.has_jit() { extent.jit_warm_up } else { extent.warm_up }
 }
 
 /// The calls of `EVAL` and its variants in `INFO commandstats`.

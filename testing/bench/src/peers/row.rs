@@ -57,6 +57,8 @@ pub(super) enum Demand {
     Workers,
     /// So many that most reach their deadlines.
     Crowd,
+    /// As many as the workers, but each in its own process, so that no batch has two orders.
+    Singles,
     /// One caller, who always finds the lock free.
     Lone,
     /// Callers who arrive together, and leave when they are served.
@@ -87,16 +89,17 @@ pub(super) const SALE_SLOW_DISK: BenchRow = BenchRow::Sale(Demand::Workers, Stor
 pub(super) const SALE_REPLICAS: BenchRow = BenchRow::Sale(Demand::Workers, Storage::Replicas);
 pub(super) const CROWD_FAST: BenchRow = BenchRow::Sale(Demand::Crowd, Storage::FastDisk);
 pub(super) const CROWD_SLOW_DISK: BenchRow = BenchRow::Sale(Demand::Crowd, Storage::SlowDisk);
-const CROWD_REPLICAS: BenchRow = BenchRow::Sale(Demand::Crowd, Storage::Replicas);
+pub(super) const CROWD_REPLICAS: BenchRow = BenchRow::Sale(Demand::Crowd, Storage::Replicas);
 
 impl BenchRow {
-    pub(super) const ALL: [Self; 27] = [
+    pub(super) const ALL: [Self; 28] = [
         SALE_FAST,
         SALE_SLOW_DISK,
         SALE_REPLICAS,
         CROWD_FAST,
         CROWD_SLOW_DISK,
         CROWD_REPLICAS,
+        Self::Sale(Demand::Singles, Storage::FastDisk),
         Self::Sale(Demand::Lone, Storage::FastDisk),
         Self::Sale(Demand::Lone, Storage::Replicas),
         Self::Sale(Demand::Burst, Storage::Replicas),
@@ -135,6 +138,7 @@ impl BenchRow {
             CROWD_FAST => "crowd-fast",
             CROWD_SLOW_DISK => "crowd-slow-disk",
             CROWD_REPLICAS => "crowd-replicas",
+            Self::Sale(Demand::Singles, _) => "singles-fast",
             Self::Sale(Demand::Lone, Storage::Replicas) => "lone-replicas",
             Self::Sale(Demand::Lone, _) => "lone-fast",
             Self::Sale(Demand::Burst, _) => "burst-replicas",
@@ -214,7 +218,7 @@ impl BenchRow {
 
     /// The packages run the library's engine, so most sales need only Rust and Go.
     fn is_for_engines_only(self) -> bool {
-        matches!(self, Self::Sale(Demand::Crowd | Demand::Lone | Demand::Burst, _))
+        matches!(self, Self::Sale(demand, _) if demand != Demand::Workers)
     }
 
     /// Whether the sides reach the server with the round trip of a data center.

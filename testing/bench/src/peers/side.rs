@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use tenure_system::{OURS, OwnClient, Peer, PeerKind, Program, new_key, python_of_peers};
 
+use super::batched::unbatched;
 use super::before::Before;
 use super::row::{BenchRow, Demand};
 use crate::Trouble;
@@ -60,6 +61,7 @@ impl Side {
             Self::Package(_) => return row.is_for_python(),
             // Each further side makes the rows of a crowd a minute longer.
             Self::Before(_) if matches!(row, BenchRow::Sale(Demand::Crowd, _)) => return false,
+            Self::Tuned(_) if matches!(row, BenchRow::Sale(Demand::Singles, _)) => return false,
             Self::Before(_) | Self::Tuned(_) => return matches!(row, BenchRow::Sale(..)),
             Self::Control(_) => return row.has_control(),
             Self::Peer(peer) => peer,
@@ -144,6 +146,7 @@ pub(super) fn reference(row: BenchRow, side: &str) -> &'static str {
     if !row.is_by_language() {
         return BASELINE;
     }
+    let side = unbatched(side);
     if side == GO_REDIS_TUNED {
         return GO_REDIS;
     }
@@ -156,7 +159,7 @@ pub(super) fn reference(row: BenchRow, side: &str) -> &'static str {
 pub(super) fn is_ours(side: &str) -> bool {
     side == ON_CLUSTER
         || Before::named(side).is_some()
-        || OwnClient::ALL.iter().any(|client| client.name() == side)
+        || OwnClient::ALL.iter().any(|client| client.name() == unbatched(side))
 }
 
 /// They retry every 100 ms without jitter, and would take ten seconds for each round.
@@ -182,7 +185,7 @@ pub(super) const TENURE_NODE: &str = OwnClient::Node.name();
 pub(super) const IOREDIS: &str = "ioredis";
 pub(super) const REDLOCK: &str = "redlock";
 pub(super) const GO_REDIS: &str = "go-redis";
-const GO_REDIS_TUNED: &str = "go-redis-tuned";
+pub(super) const GO_REDIS_TUNED: &str = "go-redis-tuned";
 pub(super) const RUEIDISLOCK: &str = "rueidislock";
 pub(super) const REDSYNC: &str = "redsync";
 pub(super) const REDIS_PY: &str = "redis-py";

@@ -164,9 +164,13 @@ mod tests {
             figures.add(SALE_FAST, BASELINE, &[300.0]);
             figures.add(SALE_FAST, TENURE_GO, &[200.0, 1.0, 0.0, unknown]);
             figures.add(SALE_FAST, GO_REDIS, &[100.0]);
+            figures.add(SALE_FAST, "tenure-go-batched", &[500.0]);
+            figures.add(SALE_FAST, "go-redis-tuned-batched", &[600.0]);
         }
         let table = table(SALE_FAST, &figures, Language::English);
         assert!(table.contains("| **tenure-go** | 200 | 200–200 | 2.00 |"), "{table}");
+        assert!(table.contains("| **tenure-go-batched** | 500 | 500–500 | 5.00 |"), "{table}");
+        assert!(table.contains("| go-redis-tuned-batched | 600 | 600–600 | 6.00 |"), "{table}");
         assert!(table.ends_with("of tenure-go (unknown outcomes): 1."), "{table}");
     }
 

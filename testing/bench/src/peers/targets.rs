@@ -1,9 +1,11 @@
 //! What tenure must reach, whatever the file of figures says.
 
+use super::batched::{BATCHED_ASYNCIO, BATCHED_GO, BATCHED_NODE, BATCHED_RUST};
 use super::record::{Record, RowRecord};
 use super::row::{
-    BYTES_PER_READER, BenchRow, COMMANDS, CROWD_FAST, CYCLE, HOLDS, LONGEST_SCRIPT, Measure, PAIRS,
-    SALE_FAST, SALE_REPLICAS, SALE_SLOW_DISK, SALES, SCRIPTS, SERVER_PER_PAIR, UNKNOWN, WAIT_P99,
+    BYTES_PER_READER, BenchRow, COMMANDS, CROWD_FAST, CROWD_REPLICAS, CROWD_SLOW_DISK, CYCLE,
+    HOLDS, LONGEST_SCRIPT, Measure, PAIRS, SALE_FAST, SALE_REPLICAS, SALE_SLOW_DISK, SALES,
+    SCRIPTS, SERVER_PER_PAIR, UNKNOWN, WAIT_P99,
 };
 use super::side::{
     BASELINE, GO_REDIS, IOREDIS, REDIS_PY, REDIS_PY_ASYNCIO, REDLOCK, REDSYNC, RUEIDISLOCK, TENURE,
@@ -19,7 +21,7 @@ pub(super) fn are_met(run: &Record) -> bool {
         are_met &= is_met(row.name(), figures, TENURE, &measure, target);
     }
     let of_packages = PYTHON_TARGETS.into_iter().chain(GO_TARGETS).chain(NODE_TARGETS);
-    for (side, row, measure, target) in of_packages {
+    for (side, row, measure, target) in of_packages.chain(BATCH_TARGETS) {
         let Some(figures) = run.row(row) else { continue };
         // A run with the names of some peers may lack either side.
         let lacks_rival = match target {
@@ -165,6 +167,24 @@ const NODE_TARGETS: [(&str, BenchRow, Measure, Target); 7] = [
     (TENURE_NODE, SALE_FAST, UNKNOWN, Target::Never),
 ];
 
+/// A batch has at most four orders among the workers, and ten in a crowd.
+const BATCH_TARGETS: [(&str, BenchRow, Measure, Target); 14] = [
+    (BATCHED_RUST, SALE_FAST, SALES, Target::RatioAtLeast(3.0, BASELINE)),
+    (BATCHED_GO, SALE_FAST, SALES, Target::RatioAtLeast(3.0, GO_REDIS)),
+    (BATCHED_ASYNCIO, SALE_FAST, SALES, Target::RatioAtLeast(3.0, REDIS_PY_ASYNCIO)),
+    (BATCHED_NODE, SALE_FAST, SALES, Target::RatioAtLeast(3.0, IOREDIS)),
+    (BATCHED_RUST, SALE_SLOW_DISK, SALES, Target::RatioAtLeast(3.0, BASELINE)),
+    (BATCHED_GO, SALE_SLOW_DISK, SALES, Target::RatioAtLeast(3.0, GO_REDIS)),
+    (BATCHED_ASYNCIO, SALE_SLOW_DISK, SALES, Target::RatioAtLeast(3.0, REDIS_PY_ASYNCIO)),
+    (BATCHED_NODE, SALE_SLOW_DISK, SALES, Target::RatioAtLeast(3.0, IOREDIS)),
+    (BATCHED_RUST, CROWD_FAST, SALES, Target::RatioAtLeast(8.0, BASELINE)),
+    (BATCHED_GO, CROWD_FAST, SALES, Target::RatioAtLeast(8.0, GO_REDIS)),
+    (BATCHED_RUST, CROWD_SLOW_DISK, SALES, Target::RatioAtLeast(8.0, BASELINE)),
+    (BATCHED_GO, CROWD_SLOW_DISK, SALES, Target::RatioAtLeast(8.0, GO_REDIS)),
+    (BATCHED_RUST, CROWD_REPLICAS, SALES, Target::RatioAtLeast(5.0, BASELINE)),
+    (BATCHED_GO, CROWD_REPLICAS, SALES, Target::RatioAtLeast(5.0, GO_REDIS)),
+];
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -218,6 +238,19 @@ mod tests {
         };
         assert!(are_met_by(0.0));
         assert!(!are_met_by(1.0));
+    }
+
+    #[test]
+    fn batches_must_sell_a_multiple_of_the_plain_lock_of_their_language() {
+        let are_met_by = |row, sales| {
+            let sides: [(&str, &[f64]); 3] =
+                [(BATCHED_GO, &[sales]), (GO_REDIS, &[100.0]), (BASELINE, &[200.0])];
+            are_met_in(row, &sides)
+        };
+        assert!(are_met_by(CROWD_SLOW_DISK, 801.0));
+        assert!(!are_met_by(CROWD_SLOW_DISK, 799.0));
+        assert!(are_met_by(CROWD_REPLICAS, 501.0));
+        assert!(!are_met_by(CROWD_REPLICAS, 499.0));
     }
 
     fn are_met_in(row: BenchRow, sides: &[(&str, &[f64])]) -> bool {

@@ -15,6 +15,29 @@ func (p *program) newSaleLock(key string) turns.SaleLock {
 	return &inSale{lock: p.client.Lock(key, p.options)}
 }
 
+func (p *program) newBatcher(key string, shop turns.Shop, wait, _ time.Duration) turns.Submit {
+	batcher := &tenure.Batcher[string, struct{}, bool]{
+		Lock: func(key string) *tenure.Lock { return p.client.Lock(key, p.options) },
+		Work: func(ctx context.Context, guard *tenure.Guard, _ string, orders []tenure.Order[struct{}]) (map[string]bool, error) {
+			var orderIDs []string
+			sold := map[string]bool{}
+			for _, order := range orders {
+				orderIDs = append(orderIDs, order.ID)
+				sold[order.ID] = true
+			}
+			return sold, deduct(ctx, guard, shop, orderIDs)
+		},
+		Wait: wait,
+	}
+	return func(orderID string) (bool, error) {
+		isSold, err := batcher.Submit(context.Background(), key, orderID, struct{}{})
+		if errors.Is(err, tenure.ErrBusy) {
+			return false, nil
+		}
+		return isSold, err
+	}
+}
+
 // A lock for the callers of a sale.
 type inSale struct {
 	lock  *tenure.Lock
@@ -32,29 +55,39 @@ func (l *inSale) AcquireWithin(wait, _ time.Duration) (isHeld bool, err error) {
 }
 
 func (l *inSale) Deduct(shop turns.Shop, orderID string) error {
-	ctx := l.guard.Context()
-	replies, err := l.guard.Data().ReadAll(ctx, []any{"SISMEMBER", shop.Orders, orderID}, []any{"GET", shop.Stock})
-	if err != nil {
-		return err
-	}
-	isSold, err := replies[0].Bool()
-	if err != nil {
-		return err
-	}
-	if isSold {
-		return turns.ErrNotNew
-	}
-	left, err := replies[1].Int()
-	if err != nil {
-		return err
-	}
-	if left <= 0 {
-		return turns.ErrSoldOut
-	}
-	return l.guard.Data().Commit(ctx, func(p redis.Pipeliner) {
-		p.Set(ctx, shop.Stock, left-1, 0)
-		p.SAdd(ctx, shop.Orders, orderID)
-	})
+	return deduct(l.guard.Context(), l.guard, shop, []string{orderID})
 }
 
 func (l *inSale) Release() error { return l.guard.Release(context.Background()) }
+
+// Sells one item to each order.
+func deduct(ctx context.Context, guard *tenure.Guard, shop turns.Shop, orderIDs []string) error {
+	reads := [][]any{{"GET", shop.Stock}}
+	for _, orderID := range orderIDs {
+		reads = append(reads, []any{"SISMEMBER", shop.Orders, orderID})
+	}
+	replies, err := guard.Data().ReadAll(ctx, reads...)
+	if err != nil {
+		return err
+	}
+	for _, reply := range replies[1:] {
+		isSold, err := reply.Bool()
+		if err != nil {
+			return err
+		}
+		if isSold {
+			return turns.ErrNotNew
+		}
+	}
+	left, err := replies[0].Int()
+	if err != nil {
+		return err
+	}
+	if left < len(orderIDs) {
+		return turns.ErrSoldOut
+	}
+	return guard.Data().Commit(ctx, func(p redis.Pipeliner) {
+		p.Set(ctx, shop.Stock, left-len(orderIDs), 0)
+		p.SAdd(ctx, shop.Orders, orderIDs)
+	})
+}

@@ -17,6 +17,16 @@ type SaleLock interface {
 	Release() error
 }
 
+// Submit sells one item in a batch that all callers share. It reports false if the lock was busy for the whole wait.
+type Submit func(orderID string) (bool, error)
+
+// Seller has the calls of one library.
+type Seller struct {
+	NewLock func(key string) SaleLock
+	// NewBatcher is nil for a library without batches.
+	NewBatcher func(key string, shop Shop, wait, retry time.Duration) Submit
+}
+
 // Shop names the keys of a sale's data, and how many replicas must confirm a write.
 type Shop struct {
 	Stock, Orders string
@@ -30,29 +40,28 @@ var (
 )
 
 // Sale sends callers with a deadline to one lock. The words follow the order's name.
-func Sale(newLock func(key string) SaleLock, words []string) (string, error) {
+func Sale(seller Seller, words []string) (string, error) {
 	key, callers, warmUp := words[0], number(words[1]), Millis(words[4])
-	work, err := saleWork(key, words[6], words[7])
-	if err != nil {
-		return "", err
-	}
 	start := time.Now()
 	t := terms{
 		wait:  Millis(words[2]),
 		retry: Millis(words[3]),
-		work:  work,
 		warm:  start.Add(warmUp),
 		end:   start.Add(warmUp + Millis(words[5])),
+	}
+	newCall, err := t.calls(seller, key, words[6], words[7])
+	if err != nil {
+		return "", err
 	}
 	each := make([]outcomes, callers)
 	var running sync.WaitGroup
 	for caller := range callers {
-		l := newLock(key)
+		call := newCall()
 		firstCall := start.Add(warmUp / 2 * time.Duration(caller) / time.Duration(callers))
 		running.Go(func() {
 			time.Sleep(time.Until(firstCall))
 			for time.Now().Before(t.end) {
-				t.buy(l, &each[caller])
+				t.buy(call, &each[caller])
 			}
 		})
 	}
@@ -60,37 +69,59 @@ func Sale(newLock func(key string) SaleLock, words []string) (string, error) {
 	return summary(each), nil
 }
 
-func saleWork(key, name, amount string) (func(SaleLock) error, error) {
-	switch name {
-	case "hold":
-		hold := Millis(amount)
-		return func(SaleLock) error {
-			sleep(hold)
-			return nil
-		}, nil
-	case "sell":
-		shop := Shop{Stock: key + ":stock", Orders: key + ":orders", Replicas: number(amount)}
-		return func(l SaleLock) error { return l.Deduct(shop, rand.Text()) }, nil
-	default:
-		return nil, fmt.Errorf("unknown work %s", name)
-	}
-}
-
 type terms struct {
 	wait, retry time.Duration
-	work        func(SaleLock) error
 	warm, end   time.Time
 }
 
-func (t terms) buy(l SaleLock, counts *outcomes) {
-	asked := time.Now()
-	isHeld, err := l.AcquireWithin(t.wait, t.retry)
-	if now := time.Now(); now.After(t.warm) {
-		counts.longest = max(counts.longest, now.Sub(asked))
+// A saleCall also reports when its wait ended.
+type saleCall func() (isHeld bool, answered time.Time, err error)
+
+// Returns a function that makes the call of each caller.
+func (t terms) calls(seller Seller, key, work, amount string) (func() saleCall, error) {
+	shop := Shop{Stock: key + ":stock", Orders: key + ":orders", Replicas: number(amount)}
+	switch {
+	case work == "hold":
+		hold := func(SaleLock) error {
+			sleep(Millis(amount))
+			return nil
+		}
+		return func() saleCall { return t.alone(seller.NewLock(key), hold) }, nil
+	case work == "sell":
+		sell := func(l SaleLock) error { return l.Deduct(shop, rand.Text()) }
+		return func() saleCall { return t.alone(seller.NewLock(key), sell) }, nil
+	case work == "batch" && seller.NewBatcher != nil:
+		submit := seller.NewBatcher(key, shop, t.wait, t.retry)
+		return func() saleCall { return inBatch(submit) }, nil
+	default:
+		return nil, fmt.Errorf("unknown work %s", work)
 	}
-	if isHeld {
-		err = t.work(l)
-		err = errors.Join(err, l.Release())
+}
+
+func (t terms) alone(l SaleLock, work func(SaleLock) error) saleCall {
+	return func() (bool, time.Time, error) {
+		isHeld, err := l.AcquireWithin(t.wait, t.retry)
+		answered := time.Now()
+		if isHeld {
+			err = work(l)
+			err = errors.Join(err, l.Release())
+		}
+		return isHeld, answered, err
+	}
+}
+
+func inBatch(submit Submit) saleCall {
+	return func() (bool, time.Time, error) {
+		isSold, err := submit(rand.Text())
+		return isSold, time.Now(), err
+	}
+}
+
+func (t terms) buy(call saleCall, counts *outcomes) {
+	asked := time.Now()
+	isHeld, answered, err := call()
+	if answered.After(t.warm) {
+		counts.longest = max(counts.longest, answered.Sub(asked))
 	}
 	now := time.Now()
 	isMeasured := now.After(t.warm) && now.Before(t.end)
