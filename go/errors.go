@@ -6,7 +6,7 @@ import (
 	"fmt"
 )
 
-// Each error of this package matches exactly one of these with [errors.Is].
+// Each error of this package, except a [BatchError], matches exactly one of these with [errors.Is].
 var (
 	// ErrBusy says that another holder has the lock.
 	ErrBusy = errors.New("another client holds the lock")
