@@ -11,7 +11,7 @@ import (
 // sellAfter reads and writes through the guard, so the server refuses a seller that has lost the lock.
 func (s *seller) sellAfter(ctx context.Context, orderID string) error {
 	lock := s.locks.Lock(lockKey, tenure.Options{TTL: ttl, MaxHold: time.Minute})
-	return lock.RunWithin(ctx, 5*time.Second, func(ctx context.Context, guard *tenure.Guard) error {
+	return lock.RunWithin(ctx, wait, func(ctx context.Context, guard *tenure.Guard) error {
 		replies, err := guard.Data().ReadAll(ctx, []any{"SISMEMBER", ordersKey, orderID}, []any{"GET", stockKey})
 		if err != nil {
 			return err

@@ -14,6 +14,7 @@ const unlock = `if redis.call("GET", KEYS[1]) == ARGV[1] then return redis.call(
 // A watchdog would not help, since it is paused with its process.
 func (s *seller) sellBefore(ctx context.Context, orderID string) error {
 	token := rand.Text()
+	deadline := time.Now().Add(wait)
 	for {
 		isHeld, err := s.rdb.SetNX(ctx, lockKey, token, ttl).Result()
 		if err != nil {
@@ -21,6 +22,9 @@ func (s *seller) sellBefore(ctx context.Context, orderID string) error {
 		}
 		if isHeld {
 			break
+		}
+		if time.Now().After(deadline) {
+			return context.DeadlineExceeded
 		}
 		time.Sleep(50 * time.Millisecond)
 	}

@@ -28,9 +28,14 @@ const (
 type books struct {
 	// sold counts the buyers who were told so.
 	sold, left int
+	// timeouts counts the requests after the pause that have waited in vain.
+	timeouts int
 	// waits are those after the pause, in ascending order.
 	waits []time.Duration
 }
+
+// tally counts the answers that buyers have got.
+type tally struct{ sold, timeouts atomic.Int64 }
 
 func holdSale(ctx context.Context, version, socket string) (result books, err error) {
 	rdb := redis.NewClient(&redis.Options{Network: "unix", Addr: socket})
@@ -50,29 +55,32 @@ func holdSale(ctx context.Context, version, socket string) (result books, err er
 		defer kill(processes[i])
 	}
 
-	var sold atomic.Int64
+	var answers tally
 	pausedBuyer := make(chan error, 1)
-	go func() { pausedBuyer <- buy(ctx, urls[0], pausedOrder, &sold) }()
+	go func() { pausedBuyer <- buy(ctx, urls[0], pausedOrder, &answers) }()
 	if err := awaitStop(processes[0]); err != nil {
 		return result, err
 	}
 	// These get the lock when its TTL has ended.
-	if _, err := sendCrowd(ctx, urls[1:], 1, 1+buyersDuringPause, &sold); err != nil {
+	if _, err := sendCrowd(ctx, urls[1:], 1, 1+buyersDuringPause, &answers); err != nil {
 		return result, err
 	}
 	if err := errors.Join(processes[0].Process.Signal(syscall.SIGCONT), <-pausedBuyer); err != nil {
 		return result, err
 	}
-	if result.waits, err = sendCrowd(ctx, urls, 1+buyersDuringPause, buyers, &sold); err != nil {
+	// During the pause, every version has timeouts.
+	answers.timeouts.Store(0)
+	if result.waits, err = sendCrowd(ctx, urls, 1+buyersDuringPause, buyers, &answers); err != nil {
 		return result, err
 	}
-	result.sold = int(sold.Load())
+	result.sold = int(answers.sold.Load())
+	result.timeouts = int(answers.timeouts.Load())
 	result.left, err = rdb.Get(ctx, stockKey).Int()
 	return result, err
 }
 
 // sendCrowd places the orders from first to before end, all at once. It returns how long they have taken.
-func sendCrowd(ctx context.Context, urls []string, first, end int, sold *atomic.Int64) ([]time.Duration, error) {
+func sendCrowd(ctx context.Context, urls []string, first, end int, answers *tally) ([]time.Duration, error) {
 	waits, failures := make([]time.Duration, end-first), make([]error, end-first)
 	var crowd sync.WaitGroup
 	for i := range waits {
@@ -80,7 +88,7 @@ func sendCrowd(ctx context.Context, urls []string, first, end int, sold *atomic.
 		go func() {
 			defer crowd.Done()
 			began := time.Now()
-			failures[i] = buy(ctx, urls[i%len(urls)], fmt.Sprint("order-", first+i), sold)
+			failures[i] = buy(ctx, urls[i%len(urls)], fmt.Sprint("order-", first+i), answers)
 			waits[i] = time.Since(began)
 		}()
 	}
@@ -89,8 +97,8 @@ func sendCrowd(ctx context.Context, urls []string, first, end int, sold *atomic.
 	return waits, errors.Join(failures...)
 }
 
-// buy repeats an order for as long as it is pending.
-func buy(ctx context.Context, url, orderID string, sold *atomic.Int64) error {
+// buy repeats an order for as long as it is pending or times out.
+func buy(ctx context.Context, url, orderID string, answers *tally) error {
 	for {
 		request, err := http.NewRequestWithContext(ctx, http.MethodPost, url+"/orders/"+orderID, nil)
 		if err != nil {
@@ -102,9 +110,12 @@ func buy(ctx context.Context, url, orderID string, sold *atomic.Int64) error {
 		}
 		response.Body.Close()
 		if response.StatusCode == http.StatusOK {
-			sold.Add(1)
+			answers.sold.Add(1)
 		}
-		if response.StatusCode != http.StatusServiceUnavailable {
+		if response.StatusCode == http.StatusGatewayTimeout {
+			answers.timeouts.Add(1)
+		}
+		if response.StatusCode < http.StatusInternalServerError {
 			return nil
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -24,6 +25,8 @@ const (
 	ordersKey = "{stock:7}:orders"
 	// ttl is short, so that the pause can be too.
 	ttl = time.Second
+	// wait is short, so that even this small crowd can have timeouts.
+	wait = 250 * time.Millisecond
 )
 
 var errSoldOut = errors.New("sold out")
@@ -43,8 +46,11 @@ func runSeller(version, socket string) error {
 	}
 	defer s.locks.Close()
 	sell := s.sellBefore
-	if version == "after" {
+	switch version {
+	case "after":
 		sell = s.sellAfter
+	case "batched":
+		sell = s.sellInBatches()
 	}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -64,6 +70,8 @@ func handler(sell func(ctx context.Context, orderID string) error) http.HandlerF
 			w.WriteHeader(http.StatusOK)
 		case errors.Is(err, errSoldOut):
 			w.WriteHeader(http.StatusConflict)
+		case errors.Is(err, context.DeadlineExceeded):
+			http.Error(w, "the order has timed out; repeat it with the same ID", http.StatusGatewayTimeout)
 		default:
 			// The order may have been stored, so it has not failed.
 			http.Error(w, "the order is pending; repeat it with the same ID", http.StatusServiceUnavailable)
@@ -71,9 +79,9 @@ func handler(sell func(ctx context.Context, orderID string) error) http.HandlerF
 	}
 }
 
-// work stands for what a shop does between its read and its write. For one order, the whole process stops here.
-func (s *seller) work(orderID string) {
-	if orderID == pausedOrder {
+// work stands for one query between the read and the write. For one order, the whole process stops here.
+func (s *seller) work(orderIDs ...string) {
+	if slices.Contains(orderIDs, pausedOrder) {
 		s.pause.Do(stopThisProcess)
 	}
 	time.Sleep(2 * time.Millisecond)
