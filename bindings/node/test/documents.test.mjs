@@ -9,6 +9,7 @@ import { promisify } from "node:util";
 
 import { transform } from "esbuild";
 
+import { recipe } from "./support/recipes.mjs";
 import { connectWithin, OPTIONS, server, TTL, uniqueKey, url } from "./support/servers.mjs";
 import { PATIENCE } from "./support/waits.mjs";
 
@@ -25,6 +26,12 @@ function snippets(page) {
 async function transpile(source) {
   const { code } = await transform(source, { target: "node20", minifyWhitespace: true });
   return code;
+}
+
+/** Imports a snippet as a module. */
+function load(snippet) {
+  const source = snippet.replace('"tenure"', JSON.stringify(import.meta.resolve("tenure")));
+  return import(`data:text/javascript,${encodeURIComponent(source)}`);
 }
 
 /** Returns what the source prints. It must end by itself, without a warning. */
@@ -63,6 +70,29 @@ test("the README's sale deducts one item", async (t) => {
   assert.equal(await server.get(`${prefix}stock:7`), "4");
 });
 
+test("a batch of the flash sale counts its sales and shares the guide's keys", async (t) => {
+  const { openSales, buy } = await load(snippets("docs/flash-sales.md")[0]);
+  const prefix = `${uniqueKey()}:`;
+  const client = connectWithin(t, prefix);
+  const sales = openSales(client);
+  await assert.rejects(buy(sales, 7, "early", 1), (error) => /missing/.test(error.cause.message));
+  await assert.rejects(buy(sales, 7, "bad", -1), RangeError);
+  await server.set(`${prefix}stock:7`, 6);
+  assert.ok(await recipe("deductInRedis")(client, "old"));
+
+  const locks = t.mock.method(client, "lock");
+  const orders = Object.entries({ old: 1, a: 2, b: 2, c: 2, d: 1 });
+  // The second batch repeats each order.
+  for (const batches of [1, 2]) {
+    const answers = await Promise.all(orders.map((order) => buy(sales, 7, ...order)));
+    assert.deepEqual(answers, [true, true, true, false, true]);
+    assert.equal(locks.mock.callCount(), batches);
+  }
+  assert.equal(await server.get(`${prefix}stock:7`), "0");
+  const stored = await server.smembers(`${prefix}{stock:7}:orders`);
+  assert.deepEqual(stored.sort(), ["a", "b", "d", "old"]);
+});
+
 test("the guide and the reference run and reach each log", async () => {
   const source = ["docs/node.md", "docs/node-reference.md"].flatMap(snippets).join("\n");
   const printed = await run(source);
@@ -83,9 +113,7 @@ test("the example for cloud logins keeps its lock while tokens expire", async (t
     return server.client("KILL", "USER", user);
   }
 
-  const tenure = JSON.stringify(import.meta.resolve("tenure"));
-  const source = snippets("docs/addresses.md")[0].replace('"tenure"', tenure);
-  const { connect } = await import(`data:text/javascript,${encodeURIComponent(source)}`);
+  const { connect } = await load(snippets("docs/addresses.md")[0]);
   await replaceToken("first");
   const client = connect(url, user, async () => ({ token, lifetimeInMs: 900_000 }));
   t.after(async () => {
@@ -103,6 +131,7 @@ test("the example for cloud logins keeps its lock while tokens expire", async (t
 for (const [english, chinese] of [
   ["docs/node.md", "docs/zh-CN/node.md"],
   ["docs/addresses.md", "docs/zh-CN/addresses.md"],
+  ["docs/flash-sales.md", "docs/zh-CN/flash-sales.md"],
   ["docs/node-reference.md", "docs/zh-CN/node-reference.md"],
 ]) {
   test(`the code of ${chinese} differs only in its comments`, async () => {

@@ -72,8 +72,9 @@ def test_mypy_accepts_the_recipes_and_finds_a_commit_without_await(tmp_path):
 
 
 def test_the_recipes_for_redis_pass_strict_mypy(tmp_path):
-    recipes = [code for code in snippets("docs/fencing.md") if "read_all" in code]
-    assert len(recipes) == 2
+    printed = snippets("docs/fencing.md") + snippets("docs/flash-sales.md")
+    recipes = [code for code in printed if "read_all" in code]
+    assert len(recipes) == 3
     command = [sys.executable, "-m", "mypy", "--strict", "-c", "\n".join(recipes)]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True)
     assert done.returncode == 0, done.stdout + done.stderr
@@ -132,6 +133,7 @@ def test_a_holder_keeps_its_lock_while_cloud_tokens_expire(url, server, key):
         ("docs/python.md", "docs/zh-CN/python.md"),
         ("docs/addresses.md", "docs/zh-CN/addresses.md"),
         ("docs/fencing.md", "docs/zh-CN/fencing.md"),
+        ("docs/flash-sales.md", "docs/zh-CN/flash-sales.md"),
         ("docs/guarded-writes.md", "docs/zh-CN/guarded-writes.md"),
         ("docs/python-reference.md", "docs/zh-CN/python-reference.md"),
         ("docs/recipes.md", "docs/zh-CN/recipes.md"),

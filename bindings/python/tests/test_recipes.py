@@ -13,8 +13,9 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Annotated
-from unittest.mock import patch
+from unittest.mock import Mock, patch
 
+import asyncpg
 import fastapi
 import httpx
 import pytest
@@ -145,6 +146,53 @@ async def test_the_recipe_for_asyncio_stores_each_sale_that_it_confirms(aio, r):
         confirmed = {b"%d" % order for order, is_sold in enumerate(answers) if is_sold}
         assert (len(confirmed), r.get("stock:7")) == (10, b"0")
         assert r.smembers("{stock:7}:orders") == confirmed
+
+
+@pytest.fixture
+def flash_sale():
+    """The functions of the page on flash sales, with a spy that sees each batch."""
+    page = {}
+    exec("\n".join(snippets("docs/flash-sales.md")), page)
+    page["decide"] = Mock(wraps=page["decide"])
+    return SimpleNamespace(**page)
+
+
+async def sell_five_pieces_in_one_batch(flash_sale, sales):
+    """The order "old" must be stored already."""
+    orders = [("old", 1), ("a", 2), ("a", 2), ("b", 2), ("c", 2), ("d", 1)]
+    # The second round repeats each order.
+    for _ in range(2):
+        answers = await asyncio.gather(*(flash_sale.buy(sales, 7, *order) for order in orders))
+        assert answers == [True, True, True, True, False, True]
+    assert flash_sale.decide.call_args_list[0].args[0] == dict(orders)
+
+
+async def test_a_batch_in_redis_counts_its_sales_and_shares_the_guides_keys(flash_sale, aio, r):
+    sales = flash_sale.open_sales(aio)
+    with pytest.raises(tenure.asyncio.BatchError):
+        await flash_sale.buy(sales, 7, "early", 1)
+    r.set("stock:7", 6)
+    assert await recipe("deduct_in_asyncio")(aio, "old")
+    await sell_five_pieces_in_one_batch(flash_sale, sales)
+    assert r.get("stock:7") == b"0"
+    assert r.smembers("{stock:7}:orders") == {b"old", b"a", b"b", b"d"}
+
+
+async def test_a_batch_in_sql_counts_its_sales_and_is_fenced(flash_sale, aio, database):
+    database.run("INSERT INTO stock VALUES (7, 5)")
+    database.run("CREATE TABLE orders (id TEXT PRIMARY KEY)")
+    database.run("INSERT INTO orders VALUES ('old')")
+    async with asyncpg.create_pool(database.url("postgresql"), min_size=1, max_size=1) as pool:
+        await sell_five_pieces_in_one_batch(flash_sale, flash_sale.open_sales_in_sql(aio, pool))
+    assert database.run("SELECT quantity FROM stock") == 0
+    assert database.run("SELECT array_agg(id ORDER BY id) FROM orders") == ["a", "b", "d", "old"]
+    assert database.run("SELECT count(*) FROM tenure_fences") == 1
+
+
+@pytest.mark.parametrize("order", [("", 1), ("a\0", 1), ("a", 0), ("a", 1.5), ("a", "1")])
+async def test_a_bad_order_reaches_no_batch(order, flash_sale, aio):
+    with pytest.raises(ValueError, match="bad order"):
+        await flash_sale.buy(flash_sale.open_sales(aio), 7, *order)
 
 
 @pytest.mark.parametrize("page", ["docs/acl.md", "docs/zh-CN/acl.md"])

@@ -10,6 +10,8 @@ compile! {
     readme_of_package: "crates/tenure/README.md",
     addresses: "docs/addresses.md",
     addresses_in_chinese: "docs/zh-CN/addresses.md",
+    flash_sales: "docs/flash-sales.md",
+    flash_sales_in_chinese: "docs/zh-CN/flash-sales.md",
     #[cfg(feature = "redis-1-tokio")]
     guarded_writes: "docs/guarded-writes.md",
     #[cfg(feature = "redis-1-tokio")]

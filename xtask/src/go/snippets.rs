@@ -57,9 +57,9 @@ fn snippets(page: &Path, text: &str) -> Vec<String> {
 
 const WORKSPACE: &str = "go 1.26.0\n\nuse (\n.\n../../go\n../../go/gocron\n../../testing/go\n)\n";
 
-const PAGES: [(&str, [&str; 2]); 2] = [
-    ("english", ["docs/go.md", "docs/go-reference.md"]),
-    ("chinese", ["docs/zh-CN/go.md", "docs/zh-CN/go-reference.md"]),
+const PAGES: [(&str, [&str; 3]); 2] = [
+    ("english", ["docs/go.md", "docs/go-reference.md", "docs/flash-sales.md"]),
+    ("chinese", ["docs/zh-CN/go.md", "docs/zh-CN/go-reference.md", "docs/zh-CN/flash-sales.md"]),
 ];
 
 /// Marks the snippet that needs other frameworks. The suite `stacks` has them, and runs it.

@@ -3,6 +3,7 @@
 
 mod cloud_login;
 mod examples;
+mod flash_sales;
 mod recipes;
 
 use std::{fs, path::Path};

@@ -1,0 +1,129 @@
+// The recipe of the page on flash sales, as it is printed.
+package user
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"example.com/tenure"
+	"github.com/alicebob/miniredis/v2"
+	"github.com/redis/go-redis/v9"
+)
+
+func sellAll(ctx context.Context, guard *tenure.Guard, sku string, orders []tenure.Order[int]) (map[string]bool, error) {
+	stockKey := "stock:" + sku
+	ordersKey := "{stock:" + sku + "}:orders"
+	reads := [][]any{{"GET", stockKey}}
+	for _, order := range orders {
+		reads = append(reads, []any{"SISMEMBER", ordersKey, order.ID})
+	}
+	replies, err := guard.Data().ReadAll(ctx, reads...)
+	if err != nil {
+		return nil, err
+	}
+	left, err := replies[0].Int()
+	if err != nil {
+		return nil, err
+	}
+	var sold []any
+	results := map[string]bool{}
+	for i, order := range orders {
+		isStored, err := replies[i+1].Bool()
+		if err != nil {
+			return nil, err
+		}
+		isNewSale := !isStored && order.Value <= left
+		if isNewSale {
+			sold = append(sold, order.ID)
+			left -= order.Value
+		}
+		results[order.ID] = isStored || isNewSale
+	}
+	if len(sold) == 0 {
+		return results, nil
+	}
+	return results, guard.Data().Commit(ctx, func(p redis.Pipeliner) {
+		p.Set(ctx, stockKey, left, 0)
+		p.SAdd(ctx, ordersKey, sold...)
+	})
+}
+
+func openSales(client *tenure.Client) *tenure.Batcher[string, int, bool] {
+	lockOf := func(sku string) *tenure.Lock {
+		return client.Lock("{stock:"+sku+"}:lock", tenure.Options{MaxHold: time.Minute})
+	}
+	return &tenure.Batcher[string, int, bool]{Lock: lockOf, Work: sellAll, Wait: 5 * time.Second}
+}
+
+func buy(ctx context.Context, sales *tenure.Batcher[string, int, bool], sku, orderID string, quantity int) (bool, error) {
+	if orderID == "" || len(orderID) > 64 || quantity < 1 {
+		return false, errors.New("bad order ID or quantity")
+	}
+	return sales.Submit(ctx, sku, orderID, quantity)
+}
+
+func TestTheManualPrintsThisFlashSale(t *testing.T) {
+	own, err := os.ReadFile("flash_sales_test.go")
+	expect(t, err, nil)
+	recipe := regexp.MustCompile(`(?ms)^func sellAll.*?^func buy.*?^}$`).Find(own)
+	for _, page := range []string{"flash-sales.md", "zh-CN/flash-sales.md"} {
+		text, err := os.ReadFile("../../docs/" + page)
+		expect(t, err, nil)
+		if !strings.Contains(string(text), "```go\n"+string(recipe)+"\n```") {
+			t.Errorf("%s has another recipe", page)
+		}
+	}
+}
+
+func TestAFlashSaleCountsWithinABatchAndSharesTheGuidesKeys(t *testing.T) {
+	server := miniredis.RunT(t)
+	client := open(t, server)
+	expect(t, server.Set("stock:7", "6"), nil)
+	expect(t, deductInRedis(t.Context(), client, "old"), nil)
+	sales := openSales(client)
+	orders := []tenure.Order[int]{
+		{ID: "old", Value: 1}, {ID: "a", Value: 2}, {ID: "b", Value: 2}, {ID: "c", Value: 2}, {ID: "d", Value: 1},
+	}
+	wanted := map[string]bool{"old": true, "a": true, "b": true, "c": false, "d": true}
+
+	// Goroutines would join in any order, and perhaps not the same batch.
+	guard := hold(t, sales.Lock("7"))
+	server.CheckGet(t, "stock:7", "5")
+	if !server.Exists("{stock:7}:lock") {
+		t.Error("the batch does not hold the guide's lock")
+	}
+	results, err := sales.Work(t.Context(), guard, "7", orders)
+	expect(t, err, nil)
+	expect(t, guard.Release(t.Context()), nil)
+	if !maps.Equal(results, wanted) {
+		t.Errorf("got the results %v, want %v", results, wanted)
+	}
+
+	for _, order := range orders {
+		isSold, err := buy(t.Context(), sales, "7", order.ID, order.Value)
+		expect(t, err, nil)
+		if isSold != wanted[order.ID] {
+			t.Errorf("the retry of order %s gives %v", order.ID, isSold)
+		}
+	}
+	if _, err := buy(t.Context(), sales, "7", "bad", -1); err == nil {
+		t.Error("a negative quantity is accepted")
+	}
+	server.CheckGet(t, "stock:7", "0")
+	server.CheckSet(t, "{stock:7}:orders", "a", "b", "d", "old")
+}
+
+func TestAFlashSaleFailsOnAMissingStock(t *testing.T) {
+	_, err := buy(t.Context(), openSales(open(t, miniredis.RunT(t))), "7", "a", 1)
+	var failure *tenure.BatchError
+	if !errors.As(err, &failure) {
+		t.Fatalf("got the error %v, want that of a batch", err)
+	}
+	expect(t, failure.Cause, redis.Nil)
+}
