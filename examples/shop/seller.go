@@ -25,8 +25,8 @@ const (
 	ordersKey = "{stock:7}:orders"
 	// ttl is short, so that the pause can be too.
 	ttl = time.Second
-	// wait is short, so that even this small crowd can have timeouts.
-	wait = 250 * time.Millisecond
+	// wait is how long a request waits for the lock, in every version.
+	wait = time.Second
 )
 
 var errSoldOut = errors.New("sold out")
