@@ -49,6 +49,7 @@
 //! | work on one of many replicas | [`Client::election`] | [`Election`] |
 //! | acquiring a lock again while it is held | [`Owner::new`] | [`Owner`] |
 //! | a job once per period, on one of many hosts | [`Lock::once`] | [`job::Period`] |
+//! | many orders in one hold (async only) | [`Batcher::pair`] | [`Batcher`] |
 //! | separate keys for each tenant | [`Client::with_prefix`] | [`Client`] |
 //!
 //! Several servers that vote have no permits and no readers, and offer the rest.
@@ -243,6 +244,7 @@
 //! In the repository, `docs/metrics.md` lists the events, spans and metrics.
 
 mod address;
+mod batcher;
 pub mod blocking;
 #[cfg(feature = "cron")]
 mod calendar;
@@ -277,6 +279,7 @@ mod subscriber;
 #[cfg(feature = "testing")]
 pub mod testing;
 
+pub use batcher::Batcher;
 pub use client::Client;
 // For the bindings of this workspace.
 #[cfg(feature = "metrics")]

@@ -1,8 +1,8 @@
 //! The five kinds of failure, for callers that treat all errors alike.
 
 use super::{
-    AcquireError, CloseError, ConfigError, ExtendError, GuardError, InspectError, ListError, Loss,
-    ReleaseError, RevalidateError, RunError, WorkError,
+    AcquireError, BatchError, CloseError, ConfigError, ExtendError, GuardError, InspectError,
+    ListError, Loss, ReleaseError, RevalidateError, RunError, WorkError,
 };
 
 /// What a failure means for the caller, whichever call has failed. Each error has a method `kind`.
@@ -179,6 +179,27 @@ impl WorkError {
         match self {
             Self::Lock(error) => Some(error.kind()),
             Self::Failed(_) => None,
+        }
+    }
+}
+
+impl BatchError {
+    /// What this failure means for the caller; `None` for a missing result, a panic, or the work's
+    /// own error, unless that is a [`GuardError`] of the kind `Lost` or `Unavailable`.
+    ///
+    /// So [`ErrorKind::Busy`] always means that this call was not run.
+    #[must_use]
+    pub fn kind(&self) -> Option<ErrorKind> {
+        match self {
+            Self::Config(error) => Some(error.kind()),
+            Self::Acquire(error) => Some(error.kind()),
+            Self::Repeated => Some(ErrorKind::Busy),
+            Self::NoWorker => Some(ErrorKind::Closed),
+            Self::Work(error) => match error.guard_error() {
+                Some(GuardError::Unavailable { .. }) => Some(ErrorKind::Unavailable),
+                _ => error.kind(),
+            },
+            Self::NoResult => None,
         }
     }
 }

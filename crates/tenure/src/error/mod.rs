@@ -15,12 +15,15 @@
 //! * [`ExtendError`], [`ReleaseError`], [`RevalidateError`]: `NotHeld` contains a [`Loss`], which
 //!   says why the lease was lost; `Unconfirmed` says that too few servers confirmed the call.
 //! * [`GuardError`]: of `read`, `commit` and `fence`. `Refused` says that nothing was written.
+//! * [`BatchError`]: of [`Batcher::submit`](crate::Batcher::submit); it says whether the order may
+//!   have been stored.
 //! * [`InspectError`], [`ListError`], [`CloseError`], and [`ConfigError`] for bad addresses and
 //!   settings.
 //! * [`ErrorKind`]: what a failure means for the caller, from the method `kind` of these errors.
 //! * [`NodeError`]: the failure of one server, with its [`NodeErrorKind`] and a hint.
 
 mod acquire;
+mod batch;
 mod category;
 mod config;
 mod guard;
@@ -39,6 +42,7 @@ mod work;
 pub(crate) use crate::platform::is_shortage;
 pub(crate) use acquire::FailedStep;
 pub use acquire::{AcquireError, NoQuorum};
+pub use batch::BatchError;
 pub use category::ErrorKind;
 pub use config::ConfigError;
 pub use guard::GuardError;
@@ -59,7 +63,7 @@ use tenure_core::{LockKey, Shown, debug_as_message};
 /// Any error of the user's code. `?` converts every error into it, `anyhow::Error` too.
 pub(crate) type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
-debug_as_message!(AcquireError, CloseError, ConfigError, InspectError, ListError);
+debug_as_message!(AcquireError, BatchError, CloseError, ConfigError, InspectError, ListError);
 debug_as_message!(ExtendError, GuardError, Loss, ReleaseError, RevalidateError);
 
 /// Some releases were not answered before the client was closed.

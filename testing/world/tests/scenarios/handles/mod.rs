@@ -1,5 +1,6 @@
-//! Sets, shares, elections, owners and jobs.
+//! Sets, shares, elections, owners, jobs and batchers.
 
+mod batcher;
 mod call_order;
 mod downgrades;
 mod dropped;

@@ -6,7 +6,7 @@
 
 mod trials;
 
-use tenure::{ListOptions, Lock, Once, Owner, Period, PeriodRun, data::cmd};
+use tenure::{Batcher, ListOptions, Lock, Once, Owner, Period, PeriodRun, data::cmd};
 use tenure_world::sleep;
 
 use self::trials::{KEY, KEYS, Stage, at_one_server, call, everywhere};
@@ -30,6 +30,14 @@ const SHORTLY_BEFORE_A_SECOND: std::time::Duration = ms(990);
 
 async fn work() {
     sleep(ms(1)).await;
+}
+
+fn batcher(lock: Lock) -> (Batcher<(), (), ()>, impl Future<Output = ()>) {
+    let serve = |_, (), orders: Vec<(String, ())>| async {
+        work().await;
+        Ok(orders.into_iter().collect())
+    };
+    Batcher::pair(move |()| lock.clone(), serve, secs(5), None, sleep).unwrap()
 }
 
 fn today() -> Period {
@@ -149,6 +157,13 @@ dropped!(withdraw, everywhere, |stage| [run = begin_job(stage, &stage.lock())] r
 dropped!(withdraw_with_a_minimum_hold, everywhere, |stage| [
     run = begin_job(stage, &stage.lock().with_options(stage.min_hold()))
 ] run.withdraw());
+
+dropped!(submit, at_one_server, |stage| [
+    (sales, worker) = batcher(stage.lock()), _worker = stage.world.start(worker)
+] sales.submit((), "a", ()));
+dropped!(worker_of_a_batcher, at_one_server, |stage| [
+    (sales, worker) = batcher(stage.lock())
+] async { tokio::join!(async move { sales.submit((), "a", ()).await }, worker) });
 
 dropped!(try_nodes, everywhere, |stage| [lock = stage.lock()] lock.try_nodes());
 dropped!(try_primaries, everywhere, |stage| [lock = stage.lock()] lock.try_primaries());

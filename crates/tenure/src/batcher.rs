@@ -1,0 +1,435 @@
+//! One hold of a lock for all orders that wait for it in this process.
+//!
+//! A batch of orders is one ordinary acquisition, so this file needs only the public API.
+
+use std::{
+    collections::{BTreeMap, HashMap},
+    fmt,
+    future::poll_fn,
+    hash::Hash,
+    mem,
+    panic::{AssertUnwindSafe, catch_unwind},
+    pin::pin,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    task::Poll,
+    time::Duration,
+};
+
+use futures_util::{
+    FutureExt as _, StreamExt as _,
+    future::{AbortHandle, AbortRegistration, Abortable, BoxFuture, Either, select},
+    stream::FuturesUnordered,
+};
+use tenure_core::Shown;
+use tokio::sync::{mpsc, oneshot};
+
+use crate::{
+    Lease, Lock,
+    error::{BatchError, BoxError, ConfigError, ErrorKind, RunError, WorkError},
+};
+
+/// The same in all clients.
+const DEFAULT_MAX_SIZE: usize = 100;
+
+/// Lets one hold of a lock serve all orders that wait for it in this process.
+///
+/// `K` selects the lock, `V` is an order, and `R` is its result. Orders join a batch until it is
+/// granted or full, so a lone order waits for no others. Clones share their batches. A forked child
+/// needs a batcher of its own. In the repository, `docs/flash-sales.md` has complete recipes.
+///
+/// ```
+/// # use std::collections::HashMap;
+/// # async fn sell_all(_: tenure::Lease, _: u32, orders: Vec<(String, u32)>)
+/// # -> Result<HashMap<String, bool>, Box<dyn std::error::Error + Send + Sync>> {
+/// #     Ok(orders.into_iter().map(|(id, _)| (id, true)).collect())
+/// # }
+/// # #[tokio::main] async fn main() -> anyhow::Result<()> {
+/// # let client = tenure::Client::connect("memory://")?;
+/// use std::time::Duration;
+///
+/// let (sales, worker) = tenure::Batcher::pair(
+///     move |sku| client.lock(format!("{{stock:{sku}}}:lock")).max_hold(Duration::from_secs(60)),
+///     sell_all, // One read and one commit for all orders.
+///     Duration::from_secs(5),
+///     100,
+///     tokio::time::sleep,
+/// )?;
+/// tokio::spawn(worker);
+///
+/// let is_sold = sales.submit(7, "order-1", 2).await?;
+/// # assert!(is_sold);
+/// # Ok(())
+/// # }
+/// ```
+pub struct Batcher<K, V, R> {
+    state: Arc<Mutex<State<K, V, R>>>,
+    /// Wakes the worker. It carries no batches, which would pile up if the worker never ran.
+    wake: mpsc::Sender<()>,
+    deadline: Arc<dyn Fn() -> BoxFuture<'static, ()> + Send + Sync>,
+    max_size: usize,
+}
+
+impl<K: Clone + Eq + Hash, V, R> Batcher<K, V, R> {
+    /// Returns a batcher, and its worker for you to spawn on any executor.
+    ///
+    /// * `lock_of` returns the lock for a key, which must be exclusive. Set its
+    ///   [`max_hold`](Lock::max_hold), since `wait` does not limit the work.
+    /// * `work` gets the orders of one batch with their distinct IDs, and returns a result for each
+    ///   ID. It is never repeated. All batches run concurrently in the worker, so it must not block.
+    /// * `wait` is how long each order may wait for the lock. It replaces the lock's own wait.
+    /// * `max_size` is the largest number of orders in a batch, or `None` for 100.
+    /// * `sleep` is the executor's timer, such as `tokio::time::sleep` or `smol::Timer::after`.
+    ///
+    /// The worker ends when the last clone of the batcher is dropped. Once begun, it must be polled
+    /// until it is dropped, since callers wait for its answers.
+    ///
+    /// # Errors
+    ///
+    /// [`ConfigError::Setting`] if `wait` is zero or [`Duration::MAX`], or if `max_size` is zero.
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the worker cancels each batch as it would [`Lock::run`], and all callers get an
+    /// error.
+    pub fn pair<W, S>(
+        lock_of: impl Fn(&K) -> Lock,
+        work: impl Fn(Lease, K, Vec<(String, V)>) -> W,
+        wait: Duration,
+        max_size: impl Into<Option<usize>>,
+        sleep: impl Fn(Duration) -> S + Send + Sync + 'static,
+    ) -> Result<(Self, impl Future<Output = ()>), ConfigError>
+    where
+        W: Future<Output = Result<HashMap<String, R>, BoxError>>,
+        S: Future + Send + 'static,
+    {
+        if wait.is_zero() || wait == Duration::MAX {
+            return Err(invalid("the batcher's wait", wait, "it must be positive and finite"));
+        }
+        let max_size = max_size.into().unwrap_or(DEFAULT_MAX_SIZE);
+        if max_size == 0 {
+            return Err(invalid("the batcher's max_size", max_size, "it must be at least 1"));
+        }
+        let state = Arc::new(Mutex::new(State {
+            batches: BTreeMap::new(),
+            open: HashMap::new(),
+            last_number: 0,
+            has_worker: true,
+        }));
+        let (wake, woken) = mpsc::channel(1);
+        let worker = Worker { state: Arc::clone(&state), wait };
+        let deadline = Arc::new(move || sleep(wait).map(drop).boxed());
+        Ok((Self { state, wake, deadline, max_size }, worker.run(woken, lock_of, work)))
+    }
+
+    /// Adds an order to the next batch for this key, and returns its result.
+    ///
+    /// If that batch already has the ID, the order waits for a later one, where the work must
+    /// recognize the repetition. The wait counts from the first poll of this call, and never ends
+    /// an order that the work has taken. An unconfirmed release does not change the result.
+    ///
+    /// # Errors
+    ///
+    /// [`BatchError::Acquire`] has the lock's last error when the wait is over. After
+    /// [`BatchError::Work`] or [`BatchError::NoResult`], the order may have been stored. After the
+    /// other variants, which include all of the kind [`ErrorKind::Busy`], this call was not run,
+    /// though another with its ID may have been.
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the future withdraws an order that is still waiting. If the work has taken it, its
+    /// outcome is unknown. When its last caller has left, a batch is cancelled as [`Lock::run`]
+    /// is, even during the work.
+    pub async fn submit(&self, key: K, id: &str, mut order: V) -> Result<R, BatchError> {
+        if id.is_empty() {
+            return Err(BatchError::Config(invalid("the ID", id, "give each order its own")));
+        }
+        let mut deadline = (self.deadline)();
+        let mut last_error = None;
+        loop {
+            let (reply, answer) = oneshot::channel();
+            let seat = self.join(key.clone(), Order { id: id.to_owned(), value: order, reply })?;
+            let (answer, is_late) = match select(&mut deadline, answer).await {
+                Either::Right((answer, _)) => (answer, false),
+                Either::Left(((), answer)) => {
+                    if seat.withdraw(last_error.is_some()).is_some() {
+                        return Err(last_error.unwrap_or(BatchError::NoWorker));
+                    }
+                    (answer.await, true)
+                }
+            };
+            let (returned, error) = match answer.map_err(|_| BatchError::NoResult)? {
+                Answer::Done(result) => return result,
+                Answer::NotRun(returned, error) => (returned, error),
+            };
+            let may_rejoin = match error.kind() {
+                Some(ErrorKind::Busy) => true,
+                // Only the first batch can time out before this call does. A later one has failed
+                // without waiting, so more tries would spin.
+                Some(ErrorKind::Unavailable) => last_error.is_none(),
+                _ => false,
+            };
+            if is_late || !may_rejoin {
+                return Err(error);
+            }
+            order = returned;
+            last_error = Some(error);
+        }
+    }
+
+    fn join(&self, key: K, order: Order<V, R>) -> Result<Seat<'_, K, V, R>, BatchError> {
+        let mut state = locked(&self.state);
+        if !state.has_worker {
+            return Err(BatchError::NoWorker);
+        }
+        state.last_number += 1;
+        let number = state.last_number;
+        if let Some(&open) = state.open.get(&key)
+            && let Some(batch) = state.batches.get_mut(&open)
+            && batch.waiting.len() < self.max_size
+        {
+            batch.waiting.insert(number, order);
+            batch.callers += 1;
+            return Ok(Seat { state: &self.state, batch: open, order: number });
+        }
+        state.open.insert(key.clone(), number);
+        let batch = Batch { key, waiting: [(number, order)].into(), callers: 1, abort: None };
+        state.batches.insert(number, batch);
+        drop(state);
+        // If the channel is full, the worker is about to look anyway.
+        _ = self.wake.try_send(());
+        Ok(Seat { state: &self.state, batch: number, order: number })
+    }
+}
+
+impl<K, V, R> Clone for Batcher<K, V, R> {
+    fn clone(&self) -> Self {
+        Self {
+            state: Arc::clone(&self.state),
+            wake: self.wake.clone(),
+            deadline: Arc::clone(&self.deadline),
+            max_size: self.max_size,
+        }
+    }
+}
+
+impl<K, V, R> fmt::Debug for Batcher<K, V, R> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Batcher").field("max_size", &self.max_size).finish_non_exhaustive()
+    }
+}
+
+/// One mutex covers all of it, so an order is either taken or withdrawn, and never both.
+struct State<K, V, R> {
+    /// Each batch that has a caller, by the number of its first order.
+    batches: BTreeMap<u64, Batch<K, V, R>>,
+    /// The batch that the next order for a key may join.
+    open: HashMap<K, u64>,
+    last_number: u64,
+    has_worker: bool,
+}
+
+impl<K: Eq + Hash, V, R> State<K, V, R> {
+    /// Returns the waiting orders of a batch, and lets no more join.
+    fn seal(&mut self, number: u64) -> Vec<Order<V, R>> {
+        let Some(batch) = self.batches.get_mut(&number) else { return Vec::new() };
+        if self.open.get(&batch.key) == Some(&number) {
+            self.open.remove(&batch.key);
+        }
+        if self.open.is_empty() {
+            self.open.shrink_to_fit();
+        }
+        mem::take(&mut batch.waiting).into_values().collect()
+    }
+}
+
+struct Batch<K, V, R> {
+    key: K,
+    waiting: BTreeMap<u64, Order<V, R>>,
+    /// Those who still want an answer, whether their orders are waiting or taken.
+    callers: usize,
+    /// `None` until the worker begins the batch.
+    abort: Option<AbortHandle>,
+}
+
+struct Order<V, R> {
+    id: String,
+    value: V,
+    reply: oneshot::Sender<Answer<V, R>>,
+}
+
+impl<V, R> Order<V, R> {
+    fn refuse(self, error: BatchError) {
+        _ = self.reply.send(Answer::NotRun(self.value, error));
+    }
+}
+
+enum Answer<V, R> {
+    /// Returns the order, which may join another batch.
+    NotRun(V, BatchError),
+    Done(Result<R, BatchError>),
+}
+
+/// A caller's place in a batch.
+struct Seat<'a, K: Eq + Hash, V, R> {
+    state: &'a Mutex<State<K, V, R>>,
+    batch: u64,
+    order: u64,
+}
+
+impl<K: Eq + Hash, V, R> Seat<'_, K, V, R> {
+    /// Takes the order back at its deadline, unless the caller must await the batch's answer.
+    fn withdraw(&self, has_error: bool) -> Option<Order<V, R>> {
+        let mut state = locked(self.state);
+        let batch = state.batches.get_mut(&self.batch)?;
+        // A caller's first batch is about to time out too, and only it can tell busy from an outage.
+        if !has_error && batch.abort.is_some() {
+            return None;
+        }
+        batch.waiting.remove(&self.order)
+    }
+}
+
+impl<K: Eq + Hash, V, R> Drop for Seat<'_, K, V, R> {
+    fn drop(&mut self) {
+        let mut state = locked(self.state);
+        let Some(batch) = state.batches.get_mut(&self.batch) else { return };
+        let order = batch.waiting.remove(&self.order);
+        batch.callers -= 1;
+        let mut deserted = None;
+        if batch.callers == 0 {
+            state.seal(self.batch);
+            deserted = state.batches.remove(&self.batch);
+        }
+        // The order's destructor is the user's code.
+        drop(state);
+        drop(order);
+        // The lock must see that a batch gives up, or under overload it serves only deserted ones.
+        if let Some(abort) = deserted.and_then(|batch| batch.abort) {
+            abort.abort();
+        }
+    }
+}
+
+struct Worker<K, V, R> {
+    state: Arc<Mutex<State<K, V, R>>>,
+    wait: Duration,
+}
+
+impl<K: Clone + Eq + Hash, V, R> Worker<K, V, R> {
+    async fn run<W>(
+        self,
+        mut woken: mpsc::Receiver<()>,
+        lock_of: impl Fn(&K) -> Lock,
+        work: impl Fn(Lease, K, Vec<(String, V)>) -> W,
+    ) where
+        W: Future<Output = Result<HashMap<String, R>, BoxError>>,
+    {
+        let mut running = FuturesUnordered::new();
+        let mut last_begun = 0;
+        poll_fn(|cx| {
+            while let Poll::Ready(signal) = woken.poll_recv(cx) {
+                if signal.is_none() {
+                    return Poll::Ready(());
+                }
+            }
+            for (&number, batch) in locked(&self.state).batches.range_mut(last_begun + 1..) {
+                let (abort, aborted) = AbortHandle::new_pair();
+                batch.abort = Some(abort);
+                last_begun = number;
+                running.push(self.serve(number, batch.key.clone(), aborted, &lock_of, &work));
+            }
+            while running.poll_next_unpin(cx) == Poll::Ready(Some(())) {}
+            Poll::Pending
+        })
+        .await;
+    }
+
+    async fn serve<W>(
+        &self,
+        number: u64,
+        key: K,
+        aborted: AbortRegistration,
+        lock_of: &impl Fn(&K) -> Lock,
+        work: &impl Fn(Lease, K, Vec<(String, V)>) -> W,
+    ) where
+        W: Future<Output = Result<HashMap<String, R>, BoxError>>,
+    {
+        let mut taken = BTreeMap::new();
+        // Not the work's output, which `run_fallible` drops after an unconfirmed release.
+        let mut results = HashMap::new();
+        let hold = async {
+            let lock = lock_of(&key).max_wait(self.wait);
+            let ran = lock.run_fallible(|lease| async {
+                let mut orders = Vec::new();
+                for order in self.seal(number) {
+                    if taken.contains_key(&order.id) {
+                        order.refuse(BatchError::Repeated);
+                        continue;
+                    }
+                    taken.insert(order.id.clone(), order.reply);
+                    orders.push((order.id, order.value));
+                }
+                if !orders.is_empty() {
+                    results = work(lease, key, orders).await?;
+                }
+                Ok(())
+            });
+            ran.await
+        };
+        // An aborted batch has nobody to answer. Its work is dropped where a panic is still caught.
+        let ran = caught(async { Abortable::new(hold, aborted).await.unwrap_or(Ok(())) }).await;
+        let error = match ran {
+            Ok(()) | Err(WorkError::Lock(RunError::Release { .. })) => BatchError::NoResult,
+            Err(WorkError::Lock(RunError::Acquire(error))) => BatchError::Acquire(Arc::new(error)),
+            Err(error) => {
+                results.clear();
+                BatchError::Work(Arc::new(error))
+            }
+        };
+        for order in self.seal(number) {
+            order.refuse(error.clone());
+        }
+        for (id, reply) in taken {
+            _ = reply.send(Answer::Done(results.remove(&id).ok_or_else(|| error.clone())));
+        }
+    }
+
+    fn seal(&self, number: u64) -> Vec<Order<V, R>> {
+        locked(&self.state).seal(number)
+    }
+}
+
+impl<K, V, R> Drop for Worker<K, V, R> {
+    fn drop(&mut self) {
+        let mut state = locked(&self.state);
+        state.has_worker = false;
+        state.open = HashMap::new();
+        let batches = mem::take(&mut state.batches);
+        drop(state);
+        for order in batches.into_values().flat_map(|batch| batch.waiting.into_values()) {
+            order.refuse(BatchError::NoWorker);
+        }
+    }
+}
+
+/// All batches share the worker, so a panic must end only its own.
+async fn caught(batch: impl Future<Output = Result<(), WorkError>>) -> Result<(), WorkError> {
+    let mut batch = pin!(batch);
+    poll_fn(|cx| {
+        catch_unwind(AssertUnwindSafe(|| batch.as_mut().poll(cx))).unwrap_or_else(|panic| {
+            let text = panic.downcast_ref::<String>().map(String::as_str);
+            let text = text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or_default();
+            let message = format!("it panicked with {}", Shown::quoted(text.as_bytes()));
+            Poll::Ready(Err(WorkError::Failed(message.into())))
+        })
+    })
+    .await
+}
+
+fn invalid(setting: &'static str, value: impl fmt::Debug, bound: &'static str) -> ConfigError {
+    ConfigError::Setting { setting, value: format!("{value:?}"), bound }
+}
+
+fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
