@@ -41,7 +41,7 @@ pub(crate) fn test(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
     tests.args(["-skip", CROWDS]);
     let of_client = run(&mut system::with_servers(&[], tests.args(invocation.args)));
     let with_other_libraries = test_in_user(&["./..."], invocation.args);
-    // It fails unless the first version oversells, and the second is exact.
+    // It fails unless the first version oversells, and the others are exact.
     let shop = run(tool("go", root()).args(["run", "-C", SHOP, "."]));
     of_client.and(with_other_libraries).and(shop)
 }
