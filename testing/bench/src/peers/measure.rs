@@ -6,7 +6,6 @@ use std::time::Duration;
 use tenure_system::{End, Hold, Program, hand_over, longest_gap, new_key};
 use tenure_testkit::{Monitor, Rng, Server};
 
-use super::batched::batched;
 use super::callers::Callers;
 use super::extent::Extent;
 use super::load::{Load, order_to_share};
@@ -14,7 +13,7 @@ use super::readers;
 use super::record::RowRecord;
 use super::row::{BenchRow, Demand, HOT_PROCESSES};
 use super::sale;
-use super::side::{Side, is_ours};
+use super::side::{Side, batched, is_ours};
 use super::stage::{Stage, server_name};
 use crate::Trouble;
 use crate::figures::{median, quantile};

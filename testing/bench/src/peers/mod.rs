@@ -1,6 +1,5 @@
 //! `peers`: tenure beside other lock libraries, each in processes of its own.
 
-mod batched;
 mod before;
 mod callers;
 mod chart;

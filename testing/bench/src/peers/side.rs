@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use tenure_system::{OURS, OwnClient, Peer, PeerKind, Program, new_key, python_of_peers};
 
-use super::batched::unbatched;
 use super::before::Before;
 use super::row::{BenchRow, Demand};
 use crate::Trouble;
@@ -161,6 +160,36 @@ pub(super) fn is_ours(side: &str) -> bool {
         || Before::named(side).is_some()
         || OwnClient::ALL.iter().any(|client| client.name() == unbatched(side))
 }
+
+/// The name under which a side also sells in batches, if it does so in this row.
+pub(super) fn batched(side: &str, row: BenchRow) -> Option<&'static str> {
+    let has_batches = match row {
+        BenchRow::Sale(Demand::Workers | Demand::Crowd, _) => true,
+        // These rows show what our class costs when it has nothing to combine.
+        BenchRow::Sale(Demand::Lone | Demand::Singles, _) => side != GO_REDIS_TUNED,
+        _ => false,
+    };
+    let (_, name) = BATCHED_NAMES.into_iter().find(|(ordinary, _)| *ordinary == side)?;
+    has_batches.then_some(name)
+}
+
+/// The name of the same side with one order in each hold.
+fn unbatched(side: &str) -> &str {
+    BATCHED_NAMES.into_iter().find(|(_, name)| *name == side).map_or(side, |(ordinary, _)| ordinary)
+}
+
+const BATCHED_NAMES: [(&str, &str); 5] = [
+    (TENURE, BATCHED_RUST),
+    (TENURE_ASYNCIO, BATCHED_ASYNCIO),
+    (TENURE_GO, BATCHED_GO),
+    (TENURE_NODE, BATCHED_NODE),
+    (GO_REDIS_TUNED, "go-redis-tuned-batched"),
+];
+
+pub(super) const BATCHED_RUST: &str = "tenure-batched";
+pub(super) const BATCHED_ASYNCIO: &str = "tenure-asyncio-batched";
+pub(super) const BATCHED_GO: &str = "tenure-go-batched";
+pub(super) const BATCHED_NODE: &str = "tenure-node-batched";
 
 /// They retry every 100 ms without jitter, and would take ten seconds for each round.
 const SLOW_IN_A_BURST: [&str; 3] = ["redislock", "rlock", REDIS_PY_ASYNCIO];
