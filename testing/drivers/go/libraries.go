@@ -16,28 +16,19 @@ import (
 	"github.com/redis/go-redis/v9/logging"
 	"github.com/redis/rueidis"
 	"github.com/redis/rueidis/rueidislock"
-	"github.com/zeromicro/go-zero/core/logx"
-	gozero "github.com/zeromicro/go-zero/core/stores/redis"
 )
 
 var ctx = context.Background()
 
 // Connects a library. The result makes a lock for a key.
 func library(name string, options redis.UniversalOptions, ttl time.Duration) (func(key string) lock, error) {
-	// go-zero logs statistics to the standard output, also in a program that only links it.
-	logx.Disable()
 	// The answers report failures.
 	logging.Disable()
 	servers := options.Addrs
 	clients := connect(options)
 	switch name {
 	case "go-zero":
-		client, err := gozero.NewRedis(gozero.RedisConf{Host: servers[0], Type: gozero.NodeType})
-		return func(key string) lock {
-			l := gozero.NewRedisLock(client, key)
-			l.SetExpire(int(ttl.Seconds()))
-			return goZero{l}
-		}, err
+		return goZeroLocks(servers[0], ttl)
 	case "go-redis", tunedName:
 		return func(key string) lock { return &byHand{client: clients[0], key: key, ttl: ttl} }, nil
 	case "watchdog":
@@ -93,13 +84,6 @@ func poll(try func() (bool, error)) error {
 		sleepWithJitter(100 * time.Millisecond)
 	}
 }
-
-type goZero struct{ *gozero.RedisLock }
-
-func (l goZero) try() (bool, error)     { return l.Acquire() }
-func (l goZero) acquire() error         { return poll(l.try) }
-func (l goZero) extend() (bool, error)  { return l.Acquire() }
-func (l goZero) release() (bool, error) { return l.Release() }
 
 // The lock that many projects write themselves.
 type byHand struct {

@@ -112,7 +112,8 @@ pub enum PeerKind {
 
 /// All peers, in the order of the matrix.
 const PEERS: [Peer; 15] = [
-    peer("go-zero", Toolchain::Go, PeerKind::Single, "github.com/zeromicro/go-zero"),
+    peer("go-zero", Toolchain::Go, PeerKind::Single, "github.com/zeromicro/go-zero")
+        .with_program("target/interop/go-zero"),
     GO_REDIS,
     peer("redislock", Toolchain::Go, PeerKind::Single, "github.com/bsm/redislock"),
     peer("rueidislock", Toolchain::Go, PeerKind::Single, "github.com/redis/rueidis").renewing(),

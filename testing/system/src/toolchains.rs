@@ -24,7 +24,10 @@ impl Toolchain {
     /// The command that builds the program in its directory, with the versions of its lock file.
     fn build_command(self) -> &'static str {
         match self {
-            Self::Go => "go build -o ../../../target/interop/go .",
+            Self::Go => {
+                "go build -tags nogozero -o ../../../target/interop/go . && \
+                 go build -o ../../../target/interop/go-zero ."
+            }
             Self::Java => "mvn --quiet --batch-mode compile dependency:copy-dependencies",
             Self::Node => "npm ci --no-audit --no-fund",
             Self::Python => {
