@@ -13,6 +13,7 @@ from support import OPTIONS, TTL
 
 ROOT = Path(__file__).parents[3]
 PRINTED_ADDRESS = "redis://127.0.0.1:6379"
+FAKEREDIS_ADDRESS = "redis://127.0.0.1:{port}"
 
 # The slowest possible log thread. pytest captures a record only while its test runs, so an example
 # that relies on that thread's speed prints to standard error at the exit.
@@ -32,7 +33,7 @@ def snippets(page):
 
 def run(code, url, directory, *module):
     """Returns what the code prints. A warning is an error."""
-    assert set(re.findall(r'redis[\w+]*://[^"]*', code)) == {PRINTED_ADDRESS}
+    assert set(re.findall(r'redis[\w+]*://[^"]*', code)) - {FAKEREDIS_ADDRESS} == {PRINTED_ADDRESS}
     (directory / "page.py").write_text(code.replace(PRINTED_ADDRESS, url), encoding="utf-8")
     command = [sys.executable, "-W", "error", *module, "page.py"]
     done = subprocess.run(command, cwd=directory, capture_output=True, text=True)
@@ -49,12 +50,20 @@ def test_the_first_example_runs_alone_and_limits_its_hold(page, url, tmp_path):
 
 def test_the_guide_and_the_reference_run_and_reach_each_print(url, tmp_path):
     code = "\n".join(snippets("docs/python.md") + snippets("docs/python-reference.md"))
-    # Each page has a test.
     (tmp_path / "conftest.py").write_text(LATE_LOG_THREAD)
     printed = run(code, url, tmp_path, "-m", "pytest", "--capture=no", "--quiet")
     for words in re.findall(r'print\("([^"]*)"', code):
         assert words in printed
+    # The guide has one test for memory://, and one for fakeredis.
     assert "2 passed" in printed
+
+
+def test_the_guide_sells_and_restocks_at_an_empty_server(url, server, key, tmp_path):
+    code = "\n".join(snippets("docs/python.md")).replace("stock:tea", key)
+    promised = re.findall(r"^print\(.*# (.*)$", code, re.MULTILINE)
+    assert promised == ["sold: True False", "in stock: 5"]
+    assert set(promised) <= set(run(code, url, tmp_path).splitlines())
+    assert server.get(key) == "5"
 
 
 def test_mypy_accepts_the_recipes_and_finds_a_commit_without_await(tmp_path):

@@ -1,0 +1,115 @@
+"""The guide's fixture for fakeredis has the abilities and the limits that the reference lists.
+
+test_documents.py runs the test that the guide prints with it.
+"""
+
+import asyncio
+import re
+from pathlib import Path
+
+import fakeredis
+import pytest
+import redis
+
+import tenure
+import tenure.asyncio
+from support import OPTIONS, PATIENCE
+from support.waits import in_thread, until
+
+GUIDE = Path(__file__).parents[3] / "docs/python.md"
+LOCK = "{stock}:lock"
+
+
+def printed_fixture():
+    text = GUIDE.read_text(encoding="utf-8")
+    blocks = re.findall(r"^```python\n(.*?)^```", text, re.DOTALL | re.MULTILINE)
+    (code,) = [code for code in blocks if "def fake_url(" in code]
+    page = {}
+    exec(code, page)
+    return page["fake_url"]
+
+
+fake_url = printed_fixture()
+
+
+@pytest.fixture
+def fake(fake_url, connect):
+    """The order of the arguments closes the client before its server stops."""
+    return connect(fake_url)
+
+
+@pytest.fixture
+def r(fake_url):
+    with redis.Redis.from_url(fake_url) as r:
+        yield r
+
+
+def test_read_all_keeps_the_place_of_a_missing_value(fake):
+    with fake.lock(LOCK).acquire() as guard:
+        guard.data.commit([("SET", "stock", 5), ("HSET", "{stock}:cart", "tea", 2)])
+        reads = [("GET", "{stock}:missing"), ("GET", "stock"), ("HGETALL", "{stock}:cart")]
+        assert guard.data.read_all(reads) == [None, b"5", [b"tea", b"2"]]
+
+
+def test_the_server_refuses_a_holder_that_has_not_noticed_its_loss(fake_url, r):
+    client = tenure.Client(fake_url, **OPTIONS)
+    with client, pytest.raises(tenure.Refused), client.lock(LOCK).acquire() as guard:
+        r.delete(LOCK)
+        guard.ensure_held()
+        guard.data.commit([("SET", "stock", 5)])
+    assert r.get("stock") is None
+
+
+def test_a_waiter_polls_until_the_lock_is_free(fake, r, caplog):
+    def read_stock():
+        with fake.lock(LOCK).acquire(wait=PATIENCE) as guard:
+            return guard.data.read("GET", "stock")
+
+    r.set(LOCK, "another holder")
+    waiter = in_thread(read_stock)
+    until(lambda: "so they poll" in caplog.text)
+    with pytest.raises(tenure.Busy):
+        fake.lock(LOCK).acquire(wait=0)
+    r.set("stock", 4)
+    r.delete(LOCK)
+    assert waiter.result(PATIENCE) == b"4"
+
+
+async def test_a_batcher_sells_exactly_the_stock(fake_url, r):
+    async def sell_all(guard, key, orders):
+        left = int(await guard.data.read("GET", key))
+        sold = list(orders)[:left]
+        await guard.data.commit([("SET", key, left - len(sold))])
+        return {order_id: order_id in sold for order_id in orders}
+
+    r.set("stock", 3)
+    async with tenure.asyncio.Client(fake_url, **OPTIONS) as client:
+        sales = tenure.asyncio.Batcher(lambda _: client.lock(LOCK), sell_all, wait=PATIENCE)
+        results = await asyncio.gather(*(sales.submit("stock", name, 1) for name in "abcde"))
+    assert (results.count(True), r.get("stock")) == (3, b"0")
+
+
+def test_data_needs_the_hash_tag_unlike_on_a_real_server(fake, blocking, key):
+    with blocking.lock(key).acquire() as guard:
+        assert guard.data.read("GET", f"{key}:stock") is None
+    with fake.lock(key).acquire() as guard, pytest.raises(tenure.Invalid, match="hash tag"):
+        guard.data.read("GET", f"{key}:stock")
+
+
+def test_a_failing_command_is_unavailable_unlike_on_a_real_server(fake, r, blocking, server, key):
+    def commit(client):
+        with client.lock(f"{{{key}}}:lock").acquire() as guard:
+            guard.data.commit([("SET", key, "before"), ("SADD", key, 1), ("SET", key, "after")])
+
+    with pytest.raises(tenure.Invalid, match="command 2 has failed"):
+        commit(blocking)
+    with pytest.raises(tenure.Unavailable, match="Error running script"):
+        commit(fake)
+    assert (server.get(key), r.get(key)) == ("before", b"before")
+
+
+def test_from_redis_takes_a_client_of_the_tcp_server_but_no_mock(r):
+    with tenure.Client.from_redis(r, **OPTIONS) as client, client.lock(LOCK).acquire():
+        assert r.exists(LOCK)
+    with fakeredis.FakeRedis() as mock, pytest.raises(tenure.Invalid, match="instead of a mock"):
+        tenure.Client.from_redis(mock)
