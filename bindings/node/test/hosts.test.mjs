@@ -252,6 +252,21 @@ test("the error without permission for addons names the flag", async (t) => {
   await run(t, program, {}, { flags: ["--no-addons"] });
 });
 
+for (const [library, suffix] of [
+  ["/lib/ld-musl-x86_64.so.1", "musl"],
+  ["/usr/lib/x86_64-linux-musl/libc.so", "musl"],
+  ["/usr/lib/x86_64-linux-gnu/libc.so.6", "gnu"],
+  ["/lib64/libc-2.17.so", "gnu"],
+]) {
+  test(`a process with ${library} gets the addon for ${suffix}`, (t) => {
+    const require = createRequire(import.meta.url);
+    const { platform } = createRequire(require.resolve("tenure"))("./addon.js");
+    const maps = `7f00-7f10 r-xp 00000000 fe:00 17 ${library}\n7ff0-7fff rw-p 0 00:00 0 [stack]\n`;
+    t.mock.method(require("node:fs"), "readFileSync", () => maps);
+    assert.equal(platform(), `linux-${process.arch}-${suffix}`);
+  });
+}
+
 test("work and the code after a call keep the context of their caller", async (t) => {
   const storage = new AsyncLocalStorage();
   const lock = connect(t).lock(uniqueKey());
