@@ -19,7 +19,7 @@ pub(crate) struct Failure {
     pub(crate) message: Option<String>,
     /// The holder of the lock, if that is the reason.
     pub(crate) holder: Option<Holder>,
-    /// Why the command was skipped, as it is on all hosts but one; `None` if it was not.
+    /// Why the command was skipped; `None` if it was not.
     pub(crate) skipped: Option<Skipped>,
 }
 
@@ -32,6 +32,15 @@ pub(crate) enum Skipped {
     Failed,
     /// The job has succeeded in this period.
     Done,
+    /// The job is not due, because the server's clock was set back.
+    NotDue,
+}
+
+impl Skipped {
+    /// Whether this happens on all hosts but one, so that `--quiet` may hide it.
+    pub(crate) fn is_routine(self) -> bool {
+        self != Self::NotDue
+    }
 }
 
 impl Failure {

@@ -72,7 +72,8 @@ pub(super) fn begin(
                 seconds(left)
             );
             let hint = "to run it earlier, give --force or use another KEY";
-            Err(Failure::new(settings.busy, what).hint(hint))
+            let failure = Failure::new(settings.busy, what).hint(hint);
+            Err(Failure { skipped: Some(Skipped::NotDue), ..failure })
         }
         Once::Done(run) if may_be_early(job, &run) => {
             let left = seconds(run.period_ends_in.unwrap_or_default());

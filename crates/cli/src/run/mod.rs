@@ -39,7 +39,7 @@ use crate::{
     duration::seconds,
     events::Events,
     exit,
-    failure::{self, Failure},
+    failure::{self, Failure, Skipped},
     messages::{flush, print_message},
     system::{Deadline, Moment, block_terminal_stops, interrupt},
     waiting::{self, WaitReporting},
@@ -65,7 +65,7 @@ pub(crate) fn run(wanted: &RunArgs) -> Result<u8, Failure> {
     }
     if wanted.quiet
         && let Err(failure) = &mut result
-        && failure.skipped.is_some()
+        && failure.skipped.is_some_and(Skipped::is_routine)
     {
         failure.message = None;
     }

@@ -141,13 +141,13 @@ impl RunRecord {
         self.outcome = match (failure.code, &failure.message) {
             // First, since `-E` may name any code.
             _ if failure.skipped == Some(Skipped::Failed) => "failed",
-            _ if failure.skipped == Some(Skipped::Busy) => "busy",
+            _ if matches!(failure.skipped, Some(Skipped::Busy | Skipped::NotDue)) => "busy",
             (0, _) => "done",
             (_, None) => "interrupted",
             (exit::USAGE | exit::NOT_A_LOCK, _) => "usage",
             (exit::OTHER_CALENDAR, _) => "other_calendar",
             (exit::UNKNOWN | exit::NO_RESOURCES, _) => "unreachable",
-            _ => "busy",
+            _ => "not_started",
         };
     }
 

@@ -17,8 +17,10 @@ fn a_host_that_cannot_run_the_command_leaves_the_job_to_others() {
     for (program, code) in
         [("/nonexistent/program", 127), ("no-such-program", 127), ("/etc/passwd", 126), ("/", 126)]
     {
-        let job = Tenure::to("once").server(shared()).args(["--period", "monday", &key, program]);
-        job.run().code(code).mentions(&["cannot run", program, "(os error "]);
+        let job = Tenure::to("once").server(shared()).args(["--period", "monday", "--report", "1"]);
+        let ran = job.args([&*key, program]).run();
+        assert!(ran.stdout.contains(r#""outcome":"not_started""#), "{}", ran.stdout);
+        ran.code(code).mentions(&["cannot run", program, "(os error "]);
     }
     // Only the attempt to start it shows that its interpreter is missing.
     let directory = TempDir::new();
@@ -58,4 +60,9 @@ fn a_job_skipped_because_of_a_clock_that_was_set_back_says_so() {
     hourly().run().code(0).silent();
     server.clock().step_ms(-24 * 3_600_000);
     hourly().run().code(75).mentions(&["is skipped for 2", "the server's clock was set back"]);
+    for code in ["0", "69", "127"] {
+        let job = Tenure::to("once").server(&server).args(["--every", "1h", "-E", code]);
+        let report = job.args(["--report", "1", &key, "true"]).run().stdout;
+        assert!(report.contains(r#""outcome":"busy""#), "{report}");
+    }
 }
