@@ -39,7 +39,8 @@ _REMEDIES = {
 
 _ADVICE = (
     "give tenure.Client an address, such as redis-cluster://…; instead of a mock, use memory:// "
-    "for locks, or a real server for guard.data (docs/python.md#testing-without-a-server)"
+    "for locks, and a real server or the TCP server of fakeredis for guard.data "
+    "(docs/python.md#testing-without-a-server)"
 )
 
 # A user with `nopass` accepts any password, and tenure sends no empty one.
