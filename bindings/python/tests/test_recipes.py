@@ -32,7 +32,7 @@ from support.waits import in_thread
 ROOT = Path(__file__).parents[3]
 PRINTED_ADDRESS = "redis://127.0.0.1:6379"
 BUYERS = 4
-READMES = ["README.md", "README.zh-CN.md", "bindings/python/README.md"]
+PACKAGE_README = "bindings/python/README.md"
 
 
 def snippets(*pages):
@@ -86,7 +86,7 @@ def twice(deduct):
 @pytest.fixture
 def r(url):
     """The recipes have fixed keys, which this removes before and after a test."""
-    keys = ["stock:7", "{stock:7}:orders", "{oauth}:access", "{oauth}:refresh", "outbox"]
+    keys = ["stock:7", "{stock:7}:orders", "{oauth}:access", "{oauth}:refresh", "outbox", "tickets"]
     with redis.Redis.from_url(url, max_connections=1_000) as r:
         r.delete(*keys)
         yield r
@@ -107,9 +107,17 @@ def test_the_printed_table_is_the_constant():
         assert f"```sql\n{tenure.FENCE_TABLE}\n```" in (ROOT / page).read_text(encoding="utf-8")
 
 
-@pytest.mark.parametrize("page", READMES)
-def test_the_readme_runs_at_an_empty_server_and_says_what_to_store(page, programs, url, r):
+@pytest.mark.parametrize("page", ["README.md", "README.zh-CN.md"])
+def test_the_front_page_gives_out_each_ticket_once_from_an_empty_server(page, programs, url, r):
     code = "\n".join(snippets(page)).replace(PRINTED_ADDRESS, url)
+    processes = [programs.python("-c", code) for _ in range(3)]
+    printed = sorted(process.finish()[-1] for process in processes)
+    assert printed == ["ticket 1", "ticket 2", "ticket 3"]
+    assert r.get("tickets") == b"3"
+
+
+def test_the_readme_runs_at_an_empty_server_and_says_what_to_store(programs, url, r):
+    code = "\n".join(snippets(PACKAGE_README)).replace(PRINTED_ADDRESS, url)
     advice = programs.python("-c", code).finish()[-1]
     assert not r.exists("stock:7")
     r.execute_command(*advice.partition("redis-cli ")[2].split())
@@ -117,9 +125,8 @@ def test_the_readme_runs_at_an_empty_server_and_says_what_to_store(page, program
     assert r.get("stock:7") == b"4"
 
 
-@pytest.mark.parametrize("page", READMES)
-def test_the_readme_deducts_stock_and_stops_at_zero(page, programs, url, r):
-    code = "\n".join(snippets(page)).replace(PRINTED_ADDRESS, url)
+def test_the_readme_deducts_stock_and_stops_at_zero(programs, url, r):
+    code = "\n".join(snippets(PACKAGE_README)).replace(PRINTED_ADDRESS, url)
     r.set("stock:7", 2)
     for buyer in [programs.python("-c", code) for _ in range(3)]:
         buyer.finish()

@@ -220,7 +220,7 @@ impl RowRecord {
 }
 
 /// The larger of two figures divided by the smaller, from their ratio.
-pub(super) fn factor(ratio: f64) -> f64 {
+fn factor(ratio: f64) -> f64 {
     ratio.max(ratio.recip())
 }
 

@@ -169,8 +169,12 @@ pub(super) fn batched(side: &str, row: BenchRow) -> Option<&'static str> {
         BenchRow::Sale(Demand::Lone | Demand::Singles, _) => side != GO_REDIS_TUNED,
         _ => false,
     };
-    let (_, name) = BATCHED_NAMES.into_iter().find(|(ordinary, _)| *ordinary == side)?;
-    has_batches.then_some(name)
+    with_batches(side).filter(|_| has_batches)
+}
+
+/// The name of the same side with a batch of orders in each hold.
+pub(super) fn with_batches(side: &str) -> Option<&'static str> {
+    BATCHED_NAMES.into_iter().find(|(ordinary, _)| *ordinary == side).map(|(_, name)| name)
 }
 
 /// The name of the same side with one order in each hold.

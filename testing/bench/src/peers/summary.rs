@@ -1,64 +1,44 @@
 //! The tables with lines from several rows: for README, and of tenure beside the plain lock.
 
 use super::language::{Bilingual, Language};
-use super::record::{Record, RowRecord, factor};
+use super::record::{Record, RowRecord};
 use super::row::{
-    BenchRow, Better, CROWD_SLOW_DISK, CYCLE, HOLDS, LONGEST_WAIT, Measure, PAIRS, SALE_FAST,
-    SALE_REPLICAS, SALE_SLOW_DISK, SALES, SERVER_PER_HOLD, SERVER_PER_PAIR, SERVER_PER_SALE,
+    BenchRow, CYCLE, HOLDS, LONGEST_WAIT, Measure, PAIRS, SALE_FAST, SALE_REPLICAS, SALES,
+    SERVER_PER_HOLD, SERVER_PER_PAIR, SERVER_PER_SALE, WAIT_P50,
 };
-use super::side::{BASELINE, PLAIN_LOCKS, TENURE};
-use super::table::{TIE, ratio, shown, tie_with};
+use super::side::{BASELINE, GO_REDIS_TUNED, PLAIN_LOCKS, TENURE, with_batches};
+use super::table::{range, ratio, shown};
 
-/// Each of our clients beside the plain lock of its language.
+/// Our clients beside the plain locks and the tuned one. The ratios stand only in the full tables.
 pub(super) fn summary(record: &Record, language: Language) -> String {
-    let corner = language.of(Bilingual("tenure / plain lock", "tenure / 简单锁"));
-    let head = format!("| {corner} | Rust | Python | Go | Node.js |");
-    let mut lines = vec![head, "|---|---|---|---|---|".to_owned()];
-    for Line(row, measure, title) in SUMMARY {
+    let head = language.of(Bilingual(
+        "| | tenure | plain lock | tuned plain lock |",
+        "| | tenure | 简单锁 | 调优后的简单锁 |",
+    ));
+    let ours = PLAIN_LOCKS.map(|(ours, _)| ours);
+    let plain = PLAIN_LOCKS.map(|(_, plain)| plain);
+    let columns: [&[&str]; 3] = [&ours, &plain, &[GO_REDIS_TUNED]];
+    let mut lines = vec![head.to_owned(), "|---|--:|--:|--:|".to_owned()];
+    for (orders, Line(row, measure, title)) in SUMMARY {
         let Some(figures) = record.row(row) else { continue };
-        let cells = PLAIN_LOCKS.map(|sides| cell(figures, &measure, sides, language));
+        let cells = columns.map(|sides| cell(figures, &measure, sides, orders));
         lines.push(format!("| {} | {} |", language.of(title), cells.join(" | ")));
     }
     lines.join("\n")
 }
 
-fn cell(
-    figures: &RowRecord,
-    measure: &Measure,
-    (ours, plain): (&str, &str),
-    language: Language,
-) -> String {
-    if figures.ratio_to(measure, ours, plain).is_none() {
-        return "–".to_owned();
-    }
-    let is_tie = figures.is_tie(measure, ours, plain);
-    let [ours, plain] = [ours, plain].map(|side| figures.median(measure, side));
-    // Of the medians, and not within rounds, so that it agrees with the figures beside it.
-    let advantage = match measure.better {
-        Better::High => ours / plain,
-        Better::Low => plain / ours,
-    };
-    let comma = language.of(Bilingual(", ", "，"));
-    format!("{} / {}{comma}{}", shown(ours), shown(plain), verdict(advantage, is_tie, language))
-}
-
-/// By which factor we are better or worse. An advantage above 1 is in our favor.
-fn verdict(advantage: f64, is_tie: bool, language: Language) -> String {
-    let times = match factor(advantage) {
-        large @ 10.0.. => format!("{large:.0}×"),
-        medium @ 1.5.. => format!("{medium:.1}×"),
-        small @ 1.005.. => format!("{small:.2}×"),
-        _ => return language.of(TIE).to_owned(),
-    };
-    let [better, worse] = match language {
-        Language::English => [format!("**{times} better**"), format!("{times} worse")],
-        Language::Chinese => [format!("**领先 {times}**"), format!("落后 {times}")],
-    };
-    match (is_tie, advantage > 1.0) {
-        (true, true) => language.of(TIE).to_owned(),
-        (true, false) => tie_with(&worse, language),
-        (false, true) => better,
-        (false, false) => worse,
+/// The range of the medians of those sides that were measured.
+fn cell(figures: &RowRecord, measure: &Measure, sides: &[&str], orders: Orders) -> String {
+    let sides = sides.iter().filter_map(|&side| match orders {
+        Orders::One => Some(side),
+        Orders::Batch => with_batches(side),
+    });
+    let measured = sides.filter(|side| !figures.series(measure, side).is_empty());
+    let medians: Vec<f64> = measured.map(|side| figures.median(measure, side)).collect();
+    match medians.as_slice() {
+        [] => "–".to_owned(),
+        [only] => shown(*only),
+        several => range(several),
     }
 }
 
@@ -83,16 +63,27 @@ pub(super) fn price(record: &Record, language: Language) -> String {
 /// A measure of a row, and what it is for a reader who sees only this line.
 struct Line(BenchRow, Measure, Bilingual);
 
+/// What one hold serves.
+#[derive(Clone, Copy)]
+enum Orders {
+    One,
+    Batch,
+}
+
 /// The comparisons that decide for or against tenure.
-const SUMMARY: [Line; 7] = [
-    Line(SALE_FAST, SALES, Bilingual("sales a second: fast disk", "每秒成交数：快盘")),
-    Line(SALE_SLOW_DISK, SALES, Bilingual("– slow disk", "– 慢盘")),
-    Line(SALE_REPLICAS, SALES, Bilingual("– two replicas", "– 两个副本")),
-    Line(CROWD_SLOW_DISK, SALES, Bilingual("– 800 callers, slow disk", "– 800 个调用方，慢盘")),
-    Line(SALE_FAST, LONGEST_WAIT, LONGEST_WAIT.title),
-    Line(SALE_FAST, SERVER_PER_SALE, SERVER_PER_SALE.title),
-    Line(BenchRow::CycleFar, CYCLE, Bilingual("a free lock: latency, µs", "空闲的锁：延迟，µs")),
+const SUMMARY: [(Orders, Line); 6] = [
+    (Orders::One, Line(SALE_FAST, SALES, SALES.title)),
+    (Orders::One, Line(SALE_REPLICAS, SALES, WITH_REPLICAS)),
+    (Orders::Batch, Line(SALE_FAST, SALES, WITH_BATCHES)),
+    (Orders::One, Line(BenchRow::HotKeyFar, WAIT_P50, MEDIAN_WAIT)),
+    (Orders::One, Line(SALE_FAST, LONGEST_WAIT, LONGEST_WAIT.title)),
+    (Orders::One, Line(SALE_FAST, SERVER_PER_SALE, SERVER_PER_SALE.title)),
 ];
+
+const WITH_REPLICAS: Bilingual =
+    Bilingual("sales per second, confirmed by two replicas", "每秒成交数，由两个副本确认");
+const WITH_BATCHES: Bilingual = Bilingual("sales per second, with batches", "每秒成交数，批量处理");
+const MEDIAN_WAIT: Bilingual = Bilingual("median wait, ms", "等待时间的中位数，ms");
 
 const PRICE: [Line; 9] = [
     Line(BenchRow::CycleApart, CYCLE, FREE),
@@ -113,11 +104,17 @@ const MANY: Bilingual = Bilingual("256 tasks with a lock each", "256 个任务�
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::peers::side::{BATCHED_GO, TENURE_GO};
 
     #[test]
-    fn a_tie_claims_no_win_and_hides_no_loss() {
-        let verdicts = |is_tie| [1.25, 0.8].map(|ratio| verdict(ratio, is_tie, Language::English));
-        assert_eq!(verdicts(true), ["tie", "tie (1.25× worse)"]);
-        assert_eq!(verdicts(false), ["**1.25× better**", "1.25× worse"]);
+    fn a_cell_spans_the_measured_languages_and_keeps_batches_apart() {
+        let mut figures = RowRecord::default();
+        for (side, sales) in [(TENURE, 300.0), (TENURE_GO, 200.0), (BATCHED_GO, 900.0)] {
+            figures.add(SALE_FAST, side, &[sales]);
+        }
+        let ours = PLAIN_LOCKS.map(|(ours, _)| ours);
+        assert_eq!(cell(&figures, &SALES, &ours, Orders::One), "200–300");
+        assert_eq!(cell(&figures, &SALES, &ours, Orders::Batch), "900");
+        assert_eq!(cell(&figures, &SALES, &[GO_REDIS_TUNED], Orders::One), "–");
     }
 }

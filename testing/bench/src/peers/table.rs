@@ -54,7 +54,7 @@ pub(super) fn ratio(
 }
 
 /// A tie with the measured difference, so that it hides no loss.
-pub(super) fn tie_with(difference: &str, language: Language) -> String {
+fn tie_with(difference: &str, language: Language) -> String {
     let tie = language.of(TIE);
     match language {
         Language::English => format!("{tie} ({difference})"),
@@ -62,7 +62,7 @@ pub(super) fn tie_with(difference: &str, language: Language) -> String {
     }
 }
 
-pub(super) const TIE: Bilingual = Bilingual("tie", "持平");
+const TIE: Bilingual = Bilingual("tie", "持平");
 
 fn ratio_title(row: BenchRow, language: Language) -> String {
     if row.is_by_language() {
@@ -134,7 +134,7 @@ fn control(record: &RowRecord, measure: &Measure, language: Language) -> Option<
 }
 
 /// The least and the greatest figure.
-fn range(figures: &[f64]) -> String {
+pub(super) fn range(figures: &[f64]) -> String {
     let least = figures.iter().copied().fold(f64::INFINITY, f64::min);
     let most = figures.iter().copied().fold(f64::NEG_INFINITY, f64::max);
     format!("{}–{}", shown(least), shown(most))
