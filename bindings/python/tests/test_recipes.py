@@ -223,15 +223,14 @@ def test_the_recipe_for_renaming_excludes_both_names_and_commits(setup, key):
     page = {"tenure": tenure}
     exec(snippets("docs/migrating.md")[0], page)
     address = os.environ[f"TENURE_TEST_{setup}"]
-    with (
-        tenure.Client(address, **OPTIONS) as client,
-        tenure.Client(address, **OPTIONS) as rival,
-        page["both_locks"](client, key) as guard,
-    ):
-        assert rival.lock(f"stock-lock:{key}").try_acquire() is None
-        assert rival.lock(f"{{stock:{key}}}:lock").try_acquire() is None
-        guard.data.commit([("SET", f"stock:{key}", 9)])
-        assert guard.data.read("GET", f"stock:{key}") == b"9"
+    with tenure.Client(address, **OPTIONS) as client, tenure.Client(address, **OPTIONS) as rival:
+        # The data of a single item could be on its lock's shard by chance.
+        for sku in [f"{key}:{number}" for number in range(16)]:
+            with page["both_locks"](client, sku) as guard:
+                assert rival.lock(f"stock-lock:{sku}").try_acquire() is None
+                assert rival.lock(f"{{stock:{sku}}}:lock").try_acquire() is None
+                guard.data.commit([("SET", f"stock:{sku}", 9)])
+                assert guard.data.read("GET", f"stock:{sku}") == b"9"
 
 
 @pytest.mark.parametrize("error", [tenure.Lost, tenure.Unavailable])

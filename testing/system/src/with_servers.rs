@@ -66,7 +66,8 @@ fn with_every_setup(tests: &mut Command, opens_quorum: bool) -> Result<bool, Tro
         certificate.key.display(),
     );
     let shards = [(); 2].map(|()| Server::builder(ServerKind::any()).start());
-    let twemproxy = Twemproxy::before_all(&shards).ok_or("install Debian's package nutcracker")?;
+    let twemproxy =
+        Twemproxy::with_hash_tags(&shards).ok_or("install Debian's package nutcracker")?;
 
     tests.envs([
         ("TENURE_TEST_URL", plain.url()),

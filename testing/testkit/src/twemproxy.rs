@@ -35,12 +35,23 @@ impl Twemproxy {
     /// The same for several servers, among which it divides the keys, regardless of hash tags.
     #[must_use]
     pub fn before_all<'a>(servers: impl IntoIterator<Item = &'a Server>) -> Option<Self> {
+        Self::start(servers, "")
+    }
+
+    /// The same, but keys with one hash tag stay on one server, as guarded data requires.
+    #[must_use]
+    pub fn with_hash_tags<'a>(servers: impl IntoIterator<Item = &'a Server>) -> Option<Self> {
+        Self::start(servers, "  hash_tag: \"{}\"\n")
+    }
+
+    /// `settings` are further lines of the pool's configuration.
+    fn start<'a>(servers: impl IntoIterator<Item = &'a Server>, settings: &str) -> Option<Self> {
         let binary = Self::program()?;
         let dir = TempDir::new();
         let socket = dir.path().join("s");
         // Its default hash sends keys that differ only in their last byte to one server.
         let mut configuration = format!(
-            "tests:\n  listen: {} 0700\n  redis: true\n  hash: md5\n  servers:\n",
+            "tests:\n  listen: {} 0700\n  redis: true\n  hash: md5\n{settings}  servers:\n",
             socket.display()
         );
         for (index, server) in servers.into_iter().enumerate() {
