@@ -4,14 +4,13 @@ import ast
 import re
 import subprocess
 import sys
-from pathlib import Path
 
 import pytest
 
 import tenure
 from support import OPTIONS, TTL
+from support.manual import snippets
 
-ROOT = Path(__file__).parents[3]
 PRINTED_ADDRESS = "redis://127.0.0.1:6379"
 FAKEREDIS_ADDRESS = "redis://127.0.0.1:{port}"
 
@@ -22,13 +21,6 @@ from unittest.mock import patch
 
 patch("tenure._log._Forwarder.flush_unless_exiting").start()
 """
-
-
-def snippets(page):
-    text = (ROOT / page).read_text(encoding="utf-8")
-    found = re.findall(r"^```python\n(.*?)^```", text, re.DOTALL | re.MULTILINE)
-    assert found, f"{page} has no Python"
-    return found
 
 
 def run(code, url, directory, *module):

@@ -4,8 +4,6 @@ test_documents.py runs the test that the guide prints with it.
 """
 
 import asyncio
-import re
-from pathlib import Path
 
 import fakeredis
 import pytest
@@ -14,16 +12,14 @@ import redis
 import tenure
 import tenure.asyncio
 from support import OPTIONS, PATIENCE
+from support.manual import snippets
 from support.waits import in_thread, until
 
-GUIDE = Path(__file__).parents[3] / "docs/python.md"
 LOCK = "{stock}:lock"
 
 
 def printed_fixture():
-    text = GUIDE.read_text(encoding="utf-8")
-    blocks = re.findall(r"^```python\n(.*?)^```", text, re.DOTALL | re.MULTILINE)
-    (code,) = [code for code in blocks if "def fake_url(" in code]
+    (code,) = [code for code in snippets("docs/python.md") if "def fake_url(" in code]
     page = {}
     exec(code, page)
     return page["fake_url"]

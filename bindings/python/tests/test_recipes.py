@@ -10,7 +10,6 @@ import signal
 import threading
 import uuid
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 from types import SimpleNamespace
 from typing import Annotated
 from unittest.mock import Mock, patch
@@ -25,11 +24,11 @@ import sqlalchemy
 from sqlalchemy import orm
 
 import tenure
-from support import OPTIONS, PATIENCE
+from support import OPTIONS, PATIENCE, manual
 from support.databases import Database, run
+from support.manual import ROOT
 from support.waits import in_thread
 
-ROOT = Path(__file__).parents[3]
 PRINTED_ADDRESS = "redis://127.0.0.1:6379"
 BUYERS = 4
 PACKAGE_README = "bindings/python/README.md"
@@ -37,8 +36,7 @@ PACKAGE_README = "bindings/python/README.md"
 
 def snippets(*pages):
     """As printed, but patient enough for a host that stops at any moment."""
-    text = "".join((ROOT / page).read_text(encoding="utf-8") for page in pages)
-    blocks = re.findall(r"^```python\n(.*?)^```", text, re.DOTALL | re.MULTILINE)
+    blocks = [code for page in pages for code in manual.snippets(page)]
     return [re.sub(r"wait=\d+", f"wait={PATIENCE}", code) for code in blocks]
 
 
