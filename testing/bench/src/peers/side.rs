@@ -169,7 +169,10 @@ pub(super) fn batched(side: &str, row: BenchRow) -> Option<&'static str> {
         BenchRow::Sale(Demand::Lone | Demand::Singles, _) => side != GO_REDIS_TUNED,
         _ => false,
     };
-    with_batches(side).filter(|_| has_batches)
+    if !has_batches {
+        return None;
+    }
+    with_batches(side)
 }
 
 /// The name of the same side with a batch of orders in each hold.

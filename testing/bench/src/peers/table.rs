@@ -55,14 +55,11 @@ pub(super) fn ratio(
 
 /// A tie with the measured difference, so that it hides no loss.
 fn tie_with(difference: &str, language: Language) -> String {
-    let tie = language.of(TIE);
     match language {
-        Language::English => format!("{tie} ({difference})"),
-        Language::Chinese => format!("{tie}（{difference}）"),
+        Language::English => format!("tie ({difference})"),
+        Language::Chinese => format!("持平（{difference}）"),
     }
 }
-
-const TIE: Bilingual = Bilingual("tie", "持平");
 
 fn ratio_title(row: BenchRow, language: Language) -> String {
     if row.is_by_language() {
