@@ -3,13 +3,8 @@ package tenure
 // A marker belongs to a whole server, so each test of a quorum starts its own servers.
 
 import (
-	"cmp"
 	"fmt"
 	"log/slog"
-	"net"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -18,6 +13,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"example.com/tenure/internal/testserver"
 	"example.com/tenure/internal/wire"
 )
 
@@ -44,30 +40,7 @@ func onQuorum(t *testing.T, servers int, test func(*quorumWorld)) {
 }
 
 func startServer(t *testing.T) (socket string) {
-	// Not t.TempDir, whose names are too long for a socket.
-	dir, err := os.MkdirTemp("", "tenure")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { os.RemoveAll(dir) })
-	socket = filepath.Join(dir, "socket")
-	program := cmp.Or(os.Getenv("TENURE_TEST_SERVER"), "redis-server")
-	process := exec.Command(program, "--port", "0", "--unixsocket", socket, "--dir", dir, "--save", "")
-	if err := process.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		process.Process.Kill()
-		process.Wait()
-	})
-	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
-		if conn, err := net.Dial("unix", socket); err == nil {
-			conn.Close()
-			return socket
-		}
-	}
-	t.Fatal("the server has not started")
-	return ""
+	return testserver.StartFor(t, "port 0").Socket
 }
 
 // openDatabase does what `tenure init` does, and returns a connection without faults.

@@ -34,8 +34,8 @@ func TestAStoppedProcessReadsItsReplyBeforeItTimesOut(t *testing.T) {
 	const shortTTL = 4 * minAttemptLimit
 	stop := func() {
 		span := minAttemptLimit + 100*time.Millisecond
-		script := fmt.Sprintf("kill -STOP %[1]d; sleep %.1[2]f; kill -CONT %[1]d", os.Getpid(), span.Seconds())
-		if err := exec.Command("sh", "-c", script).Run(); err != nil {
+		script := fmt.Sprintf("kill -STOP %[1]d; command -p sleep %.1[2]f; kill -CONT %[1]d", os.Getpid(), span.Seconds())
+		if err := exec.Command("/bin/sh", "-c", script).Run(); err != nil {
 			t.Error(err)
 		}
 	}

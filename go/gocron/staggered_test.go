@@ -3,7 +3,6 @@ package gocron
 import (
 	"crypto/rand"
 	"errors"
-	"os"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -68,7 +67,7 @@ func staggeredRuns(t *testing.T, minHold time.Duration, isAligned bool) int64 {
 
 // age lets virtual time pass for a key, since the server's clock is the real one.
 func age(t *testing.T, key string, span time.Duration) {
-	server := redis.NewClient(&redis.Options{Addr: os.Getenv("TENURE_TEST_ADDR")})
+	server := redis.NewClient(&redis.Options{Addr: serverAddress})
 	defer server.Close()
 	left, err := server.PTTL(t.Context(), key).Result()
 	ok(t, err)

@@ -4,7 +4,6 @@ package connect_test
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -19,7 +18,6 @@ import (
 	"math/big"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -30,6 +28,7 @@ import (
 	"github.com/redis/go-redis/v9/logging"
 
 	"example.com/tenure"
+	"example.com/tenure/internal/testserver"
 )
 
 const password = "swordfish"
@@ -38,6 +37,7 @@ const password = "swordfish"
 const patience = 30 * time.Second
 
 func TestMain(m *testing.M) {
+	testserver.RequireProgram()
 	logging.Disable()
 	m.Run()
 }
@@ -70,43 +70,25 @@ type server struct {
 	admin *redis.Client
 }
 
-// start runs a server with these lines of configuration, in which PORT is a free port.
+// start runs a server with these lines of configuration, in which $PORT is a free port.
 func start(t *testing.T, lines ...string) server {
 	t.Helper()
-	// Not t.TempDir, whose names are too long for a socket.
-	dir, err := os.MkdirTemp("", "tenure")
+	s, err := tryStart(t, lines...)
 	ok(t, err)
-	t.Cleanup(func() { os.RemoveAll(dir) })
-	s := server{address: freeAddress(t), socket: filepath.Join(dir, "socket")}
-	_, port, _ := net.SplitHostPort(s.address)
-	common := []string{"bind 127.0.0.1", "port PORT", "unixsocket " + s.socket, "user admin on >admin ~* &* +@all"}
-	config := strings.ReplaceAll(strings.Join(append(common, lines...), "\n"), "PORT", port)
-	ok(t, os.WriteFile(filepath.Join(dir, "conf"), []byte(config), 0o600))
-
-	process := exec.Command(cmp.Or(os.Getenv("TENURE_TEST_SERVER"), "redis-server"), "./conf")
-	if strings.Contains(config, "sentinel monitor") {
-		process.Args = append(process.Args, "--sentinel")
-	}
-	process.Dir = dir
-	ok(t, process.Start())
-	s.admin = redis.NewClient(&redis.Options{Addr: s.socket, Username: "admin", Password: "admin", Protocol: 2, PoolSize: 1})
-	t.Cleanup(func() {
-		s.admin.Close()
-		process.Process.Kill()
-		process.Wait()
-	})
-	eventually(t, "the server has started", func() bool {
-		_, err := os.Stat(s.socket)
-		return err == nil && s.admin.Ping(t.Context()).Err() == nil
-	})
 	return s
 }
 
-func freeAddress(t *testing.T) string {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	ok(t, err)
-	defer listener.Close()
-	return listener.Addr().String()
+func tryStart(t *testing.T, lines ...string) (server, error) {
+	started, err := testserver.Start(append([]string{"user admin on >admin ~* &* +@all"}, lines...)...)
+	if err != nil {
+		return server{}, err
+	}
+	t.Cleanup(started.Stop)
+	admin := redis.NewClient(&redis.Options{Addr: started.Socket, Username: "admin", Password: "admin", Protocol: 2, PoolSize: 1})
+	t.Cleanup(func() { admin.Close() })
+	// With "maxclients 1", the admin must have the only connection before the test begins.
+	eventually(t, "the admin is connected", func() bool { return admin.Ping(t.Context()).Err() == nil })
+	return server{address: started.Address, socket: started.Socket, admin: admin}, nil
 }
 
 func (s server) do(t *testing.T, words ...any) string {
@@ -122,8 +104,7 @@ func (s server) options() redis.UniversalOptions {
 
 // startCluster runs a cluster of one node.
 func startCluster(t *testing.T, lines ...string) server {
-	_, busPort, _ := net.SplitHostPort(freeAddress(t))
-	s := start(t, append(lines, "cluster-enabled yes", "cluster-port "+busPort)...)
+	s := start(t, append(lines, "cluster-enabled yes", "cluster-port $BUS_PORT")...)
 	s.do(t, "cluster", "addslotsrange", 0, 16383)
 	return s
 }
@@ -162,8 +143,13 @@ func newIdentity(t *testing.T, end time.Time) identity {
 }
 
 func startTLS(t *testing.T, id identity, asksClients string) server {
-	return start(t, "port 0", "tls-port PORT", "tls-cert-file "+id.file, "tls-key-file "+id.file,
+	s, err := tryStart(t, "port 0", "tls-port $PORT", "tls-cert-file "+id.file, "tls-key-file "+id.file,
 		"tls-ca-cert-file "+id.file, "tls-auth-clients "+asksClients)
+	if errors.Is(err, testserver.ErrExited) {
+		testserver.Missing(t, "a server that was built with TLS: "+err.Error())
+	}
+	ok(t, err)
+	return s
 }
 
 // gateway stands for a hosted service or a proxy. It refuses each command for which refuse returns a
