@@ -1,7 +1,7 @@
 package tenure
 
-// The guess whether an attempt will be granted. With replicas, WAIT travels only with a likely grant, and
-// follows any other grant in a round trip of its own.
+// The guess whether an attempt will be granted. With replicas, WAIT travels only with a likely grant. Any other
+// grant takes a second round trip, which repeats the attempt with a WAIT.
 
 import (
 	"errors"

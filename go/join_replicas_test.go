@@ -1,8 +1,9 @@
 package tenure
 
-// Joins and polls get a WAIT only if they turn out to be grants.
+// Joins and polls travel without a WAIT. One that is granted is sent again, together with its WAIT.
 
 import (
+	"context"
 	"fmt"
 	"sync/atomic"
 	"testing"
@@ -105,7 +106,76 @@ func TestAJoinIsResentIfItsWaitIsLost(t *testing.T) {
 			return pass
 		})
 		w.granted(w.wait(w.Context(), u.lock), time.Second)
-		w.check(u.count(wire.AcquireScript) == attempts+2, "the new connection has not written the grant")
+		// Each connection carries the join, and then its copy with the WAIT.
+		w.check(u.count(wire.AcquireScript) == attempts+4, "the new connection has not written the grant")
 		w.check(u.countNamed("wait") == waits+2, "there were %d WAITs", u.countNamed("wait")-waits)
+	})
+}
+
+// The deletion stands for a failover and back that loses the grant, while the connection stays open.
+func TestAJoinWhoseGrantWasLostBeforeItsWaitGetsNoLock(t *testing.T) {
+	modes := map[string]func(*Lock) *Lock{
+		"exclusive": func(lock *Lock) *Lock { return lock },
+		"reader":    (*Lock).Reader,
+	}
+	for name, mode := range modes {
+		t.Run(name, func(t *testing.T) {
+			everywhere(t, func(w *world) {
+				u := w.joiner()
+				u.setLatency(time.Millisecond)
+				waiter := w.wait(w.Context(), mode(u.lock))
+				w.ok(w.admin.Del(w.Context(), w.key).Err())
+				rival := w.hold(w.user().lock)
+
+				time.Sleep(time.Second)
+				w.check(len(waiter) == 0, "the waiter has a lock that its rival holds")
+				w.ok(rival.Release(w.Context()))
+				guard := w.granted(waiter, time.Second)
+				w.check(guard.FencingToken() > rival.FencingToken(), "the waiter has the fencing token of its lost grant")
+			})
+		})
+	}
+}
+
+func TestBatchedJoinsUseTheRepliesThatCameWithTheirWait(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		u := w.joiner()
+		u.setLatency(time.Millisecond)
+		waiters := map[string]<-chan outcome{}
+		for i := range 40 {
+			key := fmt.Sprint(w.key, ":", i)
+			waiters[key] = w.wait(w.Context(), u.Lock(key, Options{TTL: ttl}))
+		}
+		for u.count(wire.AcquireBatchScript) == 0 {
+			time.Sleep(time.Millisecond / 2)
+			awaitIdle()
+		}
+		// The reply to the batch is on its way. The last key is lost, and the one before has gone to a rival.
+		lost := w.key + ":39"
+		taken := w.key + ":38"
+		w.check(w.admin.Del(w.Context(), lost, taken).Val() == 2, "the batch has not granted both locks")
+		rival := w.user()
+		former := w.hold(rival.Lock(lost, Options{TTL: ttl}))
+		w.ok(former.Release(w.Context()))
+		w.hold(rival.Lock(taken, Options{TTL: ttl}))
+
+		time.Sleep(time.Second)
+		w.check(len(waiters[taken]) == 0, "a waiter has a lock that its rival holds")
+		guard := w.granted(waiters[lost], 0)
+		w.check(guard.FencingToken() > former.FencingToken(), "a waiter has the fencing token of its lost grant")
+		w.ok(guard.Extend(w.Context(), ttl))
+	})
+}
+
+func TestAGrantedJoinIsNotResentAfterItsCallerHasLeft(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		u := w.joiner()
+		attempts := u.count(wire.AcquireScript)
+		u.setLatency(10 * time.Millisecond)
+		_, err := u.lock.Acquire(w.deadline(time.Millisecond))
+		w.fails(err, ErrUnavailable, context.DeadlineExceeded)
+		time.Sleep(time.Second)
+		w.check(u.count(wire.AcquireScript) == attempts+1, "the join was sent again")
+		w.isFree()
 	})
 }

@@ -103,8 +103,7 @@ func (c *connection) checkRole(hello *redis.Cmd) error {
 	return nil
 }
 
-// seemsDirect is false for what may be a proxy. That may resend a script by itself, or change its own connection
-// between two round trips, and WAIT would then follow no write.
+// seemsDirect is false for what may be a proxy. That may resend a script by itself, and WAIT would then follow no write.
 func (c *connection) seemsDirect() bool {
 	t := c.node.transport
 	return t.IsCluster || c.greeting.IsStandalone && !t.AvoidsBatches

@@ -1,7 +1,6 @@
 package transport
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -40,6 +39,8 @@ type pipeline struct {
 	isCheck bool
 	// patience is how long a reply may take before a health check begins.
 	patience time.Duration
+	// omitsWait says that the calls travel without a WAIT, so none of their grants counts yet.
+	omitsWait bool
 }
 
 // send returns a finished call for each request that is still wanted.
@@ -76,7 +77,7 @@ func (c *connection) send(requests []*request) []*call {
 		}
 	}
 	if err == nil {
-		p.evalInBatches(ctx, calls)
+		p.evalConfirmed(ctx, calls)
 		for _, call := range calls {
 			// A plain command has no request number that could tell.
 			call.request.complete(call.number.wasWritten || call.script == nil, call.err)
@@ -168,13 +169,9 @@ func (p pipeline) exchange(ctx context.Context, calls []*call) {
 	}
 	var wait, hello *redis.Cmd
 	replicas := p.node.transport.Replicas
-	if p.replicaLimit() > 0 {
+	if p.replicaLimit() > 0 && !p.omitsWait {
 		// WAIT covers the earlier writes of its own connection.
 		wait = redis.NewCmd(ctx, "wait", replicas, p.replicaLimit().Milliseconds())
-	}
-	// Valkey's replicas lack TCP_NODELAY, so a needless WAIT can delay the one that overlaps it by 40 ms.
-	defersWait := wait != nil && p.seemsDirect() && expectNoGrant(calls)
-	if wait != nil && !defersWait {
 		commands = append(commands, wait)
 	}
 	if p.lane == renewals && p.greeting.HasMode {
@@ -196,13 +193,8 @@ func (p pipeline) exchange(ctx context.Context, calls []*call) {
 	if wait == nil {
 		return
 	}
-	unconfirmed := needingReplicas(calls)
-	if defersWait && len(unconfirmed) > 0 {
-		// A link never reconnects, so this is still the connection that has written the grants.
-		err = p.roundTrip(ctx, wait)
-	}
-	for _, call := range unconfirmed {
-		call.err = cmp.Or(err, checkWait(wait, replicas))
+	for _, call := range needingReplicas(calls) {
+		call.err = checkWait(wait, replicas)
 	}
 }
 

@@ -3,34 +3,43 @@ package transport
 // Which calls need a WAIT, and what its answer means.
 
 import (
+	"context"
 	"fmt"
+	"slices"
 
 	"github.com/redis/go-redis/v9"
 
 	"example.com/tenure/internal/wire"
 )
 
-// expectNoGrant reports whether all calls are joins, polls or questions. A wrong guess costs only time.
-func expectNoGrant(calls []*call) bool {
-	for _, call := range calls {
-		if !call.expectsNoGrant() {
-			return false
-		}
+// evalConfirmed runs the calls, and has the replicas confirm each grant, renewal and touch of a receipt.
+//
+// Joins and polls travel without a WAIT: Valkey's replicas lack TCP_NODELAY, so a needless WAIT can delay the holder's
+// by 40 ms. If one is granted after all, it is sent again with its WAIT, and only the second reply counts. A WAIT by
+// itself compares only offsets, so it would also succeed after a failover and back that has lost the grant.
+func (p pipeline) evalConfirmed(ctx context.Context, calls []*call) {
+	if p.replicaLimit() == 0 || slices.ContainsFunc(calls, (*call).expectsWrite) {
+		p.evalInBatches(ctx, calls)
+		return
 	}
-	return true
+	withoutWait := p
+	withoutWait.omitsWait = true
+	withoutWait.evalInBatches(ctx, calls)
+	// Nobody receives the grant of a request that is over, and a second copy could arrive after its undo.
+	granted := slices.DeleteFunc(needingReplicas(calls), func(c *call) bool { return c.request.isOver() })
+	p.eval(ctx, granted)
 }
 
-func (c *call) expectsNoGrant() bool {
-	if c.batch != nil {
-		return expectNoGrant(c.members)
-	}
+// expectsWrite reports whether the call will probably need its replicas. That is false for a join, a poll or a
+// question. A wrong guess costs only time.
+func (c *call) expectsWrite() bool {
 	switch body := c.request.body.(type) {
 	case wire.Acquire:
-		return body.ExpectsNoGrant
+		return !body.ExpectsNoGrant
 	case wire.Command, wire.Inspect:
-		return true
-	default:
 		return false
+	default:
+		return true
 	}
 }
 
