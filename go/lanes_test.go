@@ -246,3 +246,31 @@ func TestOnlyWhatTheReplicasHaveCounts(t *testing.T) {
 		w.fails(guard.Extend(w.Context(), ttl), ErrLost)
 	})
 }
+
+func TestRenewalsAndReleasesShareTheOpenConnectionAtTheClientLimit(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		const shortTTL = 5 * time.Second
+		u := w.user()
+		guard := w.hold(u.Lock(w.key, Options{TTL: shortTTL}))
+		w.pretend(func(_ string, c command) any {
+			if c[0] == "hello" && u.connections.Load() > 1 {
+				return wire.Refusal("ERR max number of clients reached")
+			}
+			return nil
+		})
+		u.setLatency(50 * time.Millisecond)
+		// These attempts keep the only connection in use.
+		crowding, stop := context.WithCancel(w.Context())
+		attempts := inBackground(func() error {
+			for crowding.Err() == nil {
+				u.lock.TryAcquire(crowding)
+			}
+			return nil
+		})
+		defer func() { <-attempts }()
+		defer stop()
+
+		time.Sleep(2 * shortTTL)
+		w.ok(guard.Release(w.Context()))
+	})
+}

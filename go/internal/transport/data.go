@@ -139,6 +139,4 @@ const (
 	firstDataPatience = time.Second
 	minResendPause    = 10 * time.Millisecond
 	maxResendPause    = 250 * time.Millisecond
-	// clientLimitPatience outlasts a burst of short connections.
-	clientLimitPatience = time.Second
 )

@@ -36,13 +36,6 @@ func (n *node) closeIdle() {
 	n.planIdleCheck()
 }
 
-// closeSpare makes room for data at a server that has reached its client limit. A holder cannot finish without that.
-func (n *node) closeSpare() {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.closeLanesUnusedFor(0)
-}
-
 // closeLanesUnusedFor needs n.mu, and keeps one idle connection.
 func (n *node) closeLanesUnusedFor(span time.Duration) {
 	for len(n.idle) > 1 && time.Since(n.idle[0].lastUse) >= span {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"example.com/tenure/internal/connect"
 	"example.com/tenure/internal/wire"
 )
 
@@ -57,6 +58,9 @@ func (c *connection) send(requests []*request) []*call {
 	var err error
 	if !c.isOpen {
 		err = p.open(ctx)
+		if err != nil && connect.IsClientLimit(err) {
+			c.node.noteClientLimit()
+		}
 	} else if p.lane != renewals {
 		// The connection may have died silently, so keep time for a new one unless the server is far.
 		// A renewal is tried again anyway, and a late answer may save its lease.

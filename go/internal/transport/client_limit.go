@@ -1,0 +1,40 @@
+package transport
+
+// What a node does when its server refuses further connections, since it has reached its maxclients.
+
+import "time"
+
+// noteClientLimit records that the server has refused a connection for the lanes.
+func (n *node) noteClientLimit() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.clientLimitEnd = time.Now().Add(clientLimitPatience)
+}
+
+// mustShare reports whether a new pipeline must wait for a connection that is in use, instead of dialling. The most
+// urgent lane then gets that connection, so attempts cannot starve renewals. The caller holds n.mu.
+func (n *node) mustShare() bool {
+	if n.clientLimitEnd.IsZero() || time.Now().After(n.clientLimitEnd) {
+		return false
+	}
+	pipelines := 0
+	unclaimed := len(n.idle)
+	for _, lane := range n.lanes {
+		pipelines += lane.pipelines
+		if lane.isStarting {
+			unclaimed--
+		}
+	}
+	return pipelines > 0 && unclaimed <= 0
+}
+
+// closeSpare closes the lanes' idle connections except one, to make room for data. A holder cannot finish without that.
+func (n *node) closeSpare() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.closeLanesUnusedFor(0)
+}
+
+// clientLimitPatience is how long a server counts as full after a refusal, and how long a read or commit keeps dialling
+// such a server. That outlasts a burst of short connections.
+const clientLimitPatience = time.Second
