@@ -20,14 +20,16 @@ func ExampleOpen() {
 	}
 	defer client.Close()
 
-	// The context limits the wait, and not the lease.
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	ctx := context.Background()
+	// This context limits the wait, and not the lease.
+	wait, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
-	guard, err := client.Lock("order:7", tenure.Options{}).Acquire(ctx)
+	guard, err := client.Lock("order:7", tenure.Options{}).Acquire(wait)
 	if err != nil {
 		log.Print(err)
 		return
 	}
+	// Release takes the context of the whole operation. One that has ended counts as a sign of overload.
 	defer guard.Release(ctx)
 
 	fmt.Println("held:", guard.Err() == nil)
@@ -49,14 +51,16 @@ func ExampleOpenQuorum() {
 	}
 	defer client.Close()
 
+	ctx := context.Background()
 	// New servers grant nothing for 30 s, unless you have run `tenure init`.
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	wait, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	guard, err := client.Lock("order:7", tenure.Options{}).Acquire(ctx)
+	guard, err := client.Lock("order:7", tenure.Options{}).Acquire(wait)
 	if err != nil {
 		log.Print(err)
 		return
 	}
+	// Release takes the context of the whole operation. One that has ended counts as a sign of overload.
 	defer guard.Release(ctx)
 
 	fmt.Println("fencing token:", guard.FencingToken())
