@@ -52,6 +52,8 @@ type Client struct {
 	mu sync.Mutex
 	// guards are those whose key may exist, and which nobody has released.
 	guards map[*Guard]struct{}
+	// heldKeys counts each key's leases that have not ended, so that an error can name this client as the holder.
+	heldKeys map[string]int
 }
 
 // servers grant, renew and release the leases of a client: one primary, or a quorum.
@@ -92,6 +94,7 @@ func (c *Client) startAtPrimary(given redis.UniversalOptions) {
 func (c *Client) start(links servers) {
 	c.servers = links
 	c.guards = map[*Guard]struct{}{}
+	c.heldKeys = map[string]int{}
 	c.tasks = &task.Group{}
 	self := weak.Make(c)
 	c.closing, c.beginClose = context.WithCancel(context.Background())
@@ -160,6 +163,24 @@ func (c *Client) remember(guard *Guard) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.guards[guard] = struct{}{}
+	c.heldKeys[guard.lock.key]++
+}
+
+// noteLeaseEnd records that a lease at this key has ended. The key may still exist.
+func (c *Client) noteLeaseEnd(key string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.heldKeys[key]--
+	if c.heldKeys[key] == 0 {
+		delete(c.heldKeys, key)
+	}
+}
+
+// holds reports whether this client has a lease at the key.
+func (c *Client) holds(key string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.heldKeys[key] > 0
 }
 
 func (c *Client) forget(guard *Guard) {

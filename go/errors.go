@@ -27,6 +27,9 @@ var (
 // lease may have ended after it.
 var ErrRefused error = &subkind{text: "nothing was written", kind: ErrLost}
 
+// errHeldByThisClient matches [ErrBusy], whose own text names another client.
+var errHeldByThisClient = &subkind{text: "this client itself holds the lock", kind: ErrBusy}
+
 // These match [ErrUnavailable], whose own text is about the lock and not about data.
 var (
 	errMaybeApplied = &subkind{text: "the commit may have been applied", kind: ErrUnavailable}

@@ -98,7 +98,7 @@ func (q *localQueue) observeGrant(holder *caller) {
 	switch {
 	case q.callers() == 0 && q.latest.news == nil:
 	case !q.lock.isShare() || errors.Is(holder.last, ErrBusy):
-		q.observe(q.lock.busy(holder.token))
+		q.observe(q.lock.busyByThisClient(holder.token))
 	case time.Since(q.latest.at) >= recent:
 		// A share that was granted at once does not show that others must wait.
 		q.observe(q.lock.unknown(errors.New("this client has more callers than it can serve in time")))

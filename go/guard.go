@@ -37,6 +37,8 @@ type Guard struct {
 	cancels []context.CancelCauseFunc
 	// The lease is lost at the earlier of these.
 	trustedUntil, holdEnd clock.Instant
+	// maxHold is the setting that holdEnd comes from. For a guard of a set, that is the set's setting and not its lock's.
+	maxHold time.Duration
 	// renewAt is never while a renewal is under way, and for a fixed lease.
 	renewAt clock.Instant
 	// fenceDue is from when on a renewal also extends the key of the last fencing token.
@@ -88,6 +90,7 @@ func newGuard(ctx context.Context, granted *grant, began time.Duration) *Guard {
 // beginHolds lets MinHold and MaxHold count from now.
 func (g *Guard) beginHolds(options Options) {
 	if options.MaxHold > 0 {
+		g.maxHold = options.MaxHold
 		g.holdEnd = clock.Now().Add(options.MaxHold)
 	}
 	if options.MinHold > 0 {
@@ -231,7 +234,7 @@ func (g *Guard) checkClock() error {
 	}
 	switch time := clock.Now(); {
 	case time >= g.holdEnd && g.holdEnd <= g.trustedUntil:
-		g.lose(errors.New("it was held for MaxHold"))
+		g.lose(fmt.Errorf("it was held for its MaxHold of %v; raise that, if the work needs longer", g.maxHold))
 	case time >= g.trustedUntil && g.lock.options.ManualRenewal:
 		g.lose(errors.New("the work outlasted its fixed lease; use a longer TTL, or call Extend in time"))
 	case time >= g.trustedUntil && g.failure != nil:
@@ -266,6 +269,7 @@ func (g *Guard) finish(why error) {
 		return
 	}
 	g.loss = g.lock.failure("holding", ErrLost, why)
+	g.lock.client.noteLeaseEnd(g.lock.key)
 	for _, cancel := range g.cancels {
 		cancel(g.loss)
 	}

@@ -123,7 +123,7 @@ func TestMaxHoldEndsTheLeaseAndLeavesTheKeyUntilTheRelease(t *testing.T) {
 		u := w.userWith(w.options, Options{TTL: ttl, MaxHold: 2 * ttl})
 		guard := w.hold(u.lock)
 		w.check(w.lossAfter(guard) == 2*ttl, "the lease has not ended at MaxHold")
-		w.mentions(guard.Err(), "MaxHold")
+		w.mentions(guard.Err(), "its MaxHold of 1m0s")
 		renewals := u.count(wire.RenewScript)
 		time.Sleep(ttl / 2)
 		w.check(u.count(wire.RenewScript) == renewals, "the renewals go on")

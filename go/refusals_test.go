@@ -124,3 +124,66 @@ func TestDataAtTheKeysOfALockIsReportedAndKept(t *testing.T) {
 		}
 	})
 }
+
+func TestAKeyWithoutATTLIsNamedInTheErrorAndOnceInTheLog(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		w.ok(w.admin.Set(w.Context(), w.key, "100", 0).Err())
+		defer w.admin.Del(w.Context(), w.key)
+		u := w.user()
+		_, err := u.lock.Acquire(w.deadline(time.Second))
+		w.fails(err, ErrBusy, context.DeadlineExceeded)
+		w.mentions(err, "the key has no TTL")
+		w.check(strings.Count(w.logged(), "without a TTL") == 1, "the log is %q", w.logged())
+
+		_, err = u.lock.TryAcquire(w.Context())
+		w.fails(err, ErrBusy)
+		w.mentions(err, "the key has no TTL")
+
+		w.ok(w.admin.PExpire(w.Context(), w.key, ttl).Err())
+		_, err = u.lock.TryAcquire(w.Context())
+		w.check(!strings.Contains(err.Error(), "TTL"), "the error is %q", err)
+		w.check(strings.Count(w.logged(), "without a TTL") == 2, "the log is %q", w.logged())
+	})
+}
+
+func TestALockInsideItselfNamesThisClient(t *testing.T) {
+	namesThisClient := func(w *world, lock *Lock) {
+		w.Helper()
+		_, waited := lock.Acquire(w.deadline(time.Second))
+		w.fails(waited, ErrBusy, context.DeadlineExceeded)
+		_, tried := lock.TryAcquire(w.Context())
+		w.fails(tried, ErrBusy)
+		for _, err := range []error{waited, tried} {
+			w.mentions(err, "this client itself holds the lock")
+			w.mentions(err, "not re-entrant")
+		}
+	}
+	onOneServer(t, func(w *world) {
+		u := w.user()
+		for _, outer := range []*Lock{u.lock, u.lock.Reader()} {
+			guard := w.hold(outer)
+			namesThisClient(w, u.lock)
+			w.ok(guard.Release(w.Context()))
+		}
+	})
+	onQuorum(t, 3, func(w *quorumWorld) {
+		u := w.user()
+		w.hold(u.lock)
+		namesThisClient(w.world, u.lock)
+	})
+}
+
+func TestAClientWhoseLeaseHasEndedIsNotNamedAsTheHolder(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		u := w.user()
+		w.ok(w.hold(u.lock).Release(w.Context()))
+		lost := w.hold(u.lock)
+		w.ok(w.admin.Del(w.Context(), w.key).Err())
+		w.fails(lost.Extend(w.Context(), ttl), ErrLost)
+		// Both clients have the same label.
+		w.hold(w.user().lock)
+		_, err := u.lock.TryAcquire(w.Context())
+		w.mentions(err, "another client holds the lock")
+		w.check(len(u.heldKeys) == 0, "the client still counts %v", u.heldKeys)
+	})
+}
