@@ -262,7 +262,11 @@ func TestBatcherHidesTheKindsOfItsWorksErrors(t *testing.T) {
 
 func TestBatcherPassesOnLossesAndUnknownOutcomes(t *testing.T) {
 	withBatcher(t, func(w *batchWorld) {
-		w.during = func(context.Context, *Guard) error { return errors.Join(errMaybeApplied, context.DeadlineExceeded) }
+		w.during = func(context.Context, *Guard) error {
+			// Without a pause, a batcher that repeats this work would hang the test instead of failing it.
+			time.Sleep(100 * time.Millisecond)
+			return errors.Join(errMaybeApplied, context.DeadlineExceeded)
+		}
 		w.fails((<-w.submit(w.deadline(time.Minute), "a", 1)).err, ErrUnavailable, context.DeadlineExceeded)
 		w.during = func(ctx context.Context, guard *Guard) error {
 			w.admin.Del(ctx, w.key)

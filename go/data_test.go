@@ -305,9 +305,11 @@ func TestTheErrorOfAProxyIsAnUnknownOutcome(t *testing.T) {
 func TestNoCallFollowsACommitWithAnUnknownOutcome(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		u := w.user()
-		set, err := u.LockAll([]string{w.key, "{" + w.key + "}:other"}, Options{TTL: ttl}).Acquire(w.Context())
+		otherKey := "{" + w.key + "}:other"
+		set, err := u.LockAll([]string{w.key, otherKey}, Options{TTL: ttl}).Acquire(w.Context())
 		w.ok(err)
 		s := seller{shop: w.shop(), guard: set.Guard(w.key)}
+		other := seller{shop: s.shop, guard: set.Guard(otherKey)}
 		u.set(first(wire.GuardedScript, silence))
 		ctx, cancel := context.WithCancel(w.Context())
 		late := inBackground(func() error { return s.deductIn(ctx, set.Data()) })
@@ -316,7 +318,7 @@ func TestNoCallFollowsACommitWithAnUnknownOutcome(t *testing.T) {
 		cancel()
 
 		w.fails(<-late, ErrUnavailable, context.Canceled)
-		failures := []error{<-next, s.read(), s.guard.Data().Commit(w.Context(), nil)}
+		failures := []error{<-next, s.read(), s.guard.Data().Commit(w.Context(), nil), other.deduct()}
 		w.ok(set.Release(w.Context()))
 		for _, err := range append(failures, s.deduct()) {
 			w.fails(err, ErrUnavailable)

@@ -155,6 +155,8 @@ func TestAContextThatIsFirstAskedForAfterTheLossHasEnded(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		guard := w.hold(w.user().lock)
 		w.suspended.Add(int64(ttl))
+		// The guard must record its loss before the context exists.
+		w.fails(guard.Err(), ErrLost)
 		ctx := guard.Context()
 		w.fails(ctx.Err(), context.Canceled)
 		w.fails(context.Cause(ctx), ErrLost)

@@ -281,6 +281,20 @@ func TestARefusedReleaseIsRepeated(t *testing.T) {
 	})
 }
 
+func TestAReleaseIsRepeatedForAsLongAsTheExtension(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		u := w.user()
+		guard := w.hold(u.lock)
+		w.ok(guard.Extend(w.Context(), 3*ttl))
+		u.setDown(true)
+		w.fails(guard.Release(w.Context()), ErrUnavailable)
+		time.Sleep(2 * ttl)
+		u.setDown(false)
+		time.Sleep(transport.MaxReleasePause)
+		w.isFree()
+	})
+}
+
 func TestDataWithoutATTLIsNotWaitedFor(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		lock := w.user().lock

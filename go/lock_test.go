@@ -147,3 +147,12 @@ func TestALongerHoldThanMinHoldEndsAtItsRelease(t *testing.T) {
 		w.isFree()
 	})
 }
+
+func TestALostLockGetsNoMinHold(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		guard := w.hold(w.userWith(w.options, Options{TTL: ttl, MinHold: time.Hour}).lock)
+		w.suspended.Add(int64(ttl))
+		w.fails(guard.Release(w.Context()), ErrLost)
+		w.isFree()
+	})
+}

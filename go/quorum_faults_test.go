@@ -29,6 +29,22 @@ func TestAnEmptyRestartBesideAMissedGrantGivesNoSecondHolder(t *testing.T) {
 	})
 }
 
+func TestAClosedServerThatHasTheKeyRenewsNoLease(t *testing.T) {
+	onQuorum(t, 3, func(w *quorumWorld) {
+		u := w.user()
+		guard := w.hold(u.lock)
+		w.hasKeyAt(0, 1, 2)
+		u.to[2].setDown(true)
+		w.ok(guard.Extend(w.Context(), ttl))
+
+		w.ok(w.admins[1].Del(w.Context(), wire.MarkerKey).Err())
+
+		err := guard.Extend(w.Context(), ttl)
+		w.fails(err, ErrUnavailable)
+		w.mentions(err, w.sockets[1]+": it is new")
+	})
+}
+
 func TestALeaseSurvivesServersThatFailInTurn(t *testing.T) {
 	onQuorum(t, 3, func(w *quorumWorld) {
 		w.useVirtualServerClock()
@@ -60,6 +76,21 @@ func TestARepairedKeyCountsOnlyAfterAMajorityHasConfirmedTheLease(t *testing.T) 
 		time.Sleep(time.Second)
 		w.hasKeyAt(0, 2)
 		w.fails(guard.Extend(w.Context(), ttl), ErrLost)
+	})
+}
+
+func TestALateGrantCountsOnlyAfterAMajorityHasConfirmedTheLease(t *testing.T) {
+	// A grant is late after a twentieth of the TTL, which is 800 ms.
+	const shortTTL, delay = 16 * time.Second, 900 * time.Millisecond
+	onQuorum(t, 3, func(w *quorumWorld) {
+		u := w.connectedUser()
+		u.to[2].set(first(wire.CheckedAcquire, heldUpFor(delay)))
+		guard := w.hold(u.Lock(w.key, Options{TTL: shortTTL}))
+		w.expire(1)
+		w.ok(w.hold(w.user().lock).Release(w.Context()))
+		time.Sleep(2 * delay)
+		w.hasKeyAt(0, 2)
+		w.fails(guard.Extend(w.Context(), shortTTL), ErrLost)
 	})
 }
 
