@@ -24,7 +24,7 @@ import (
 func setting(t *testing.T, name string) string {
 	value := os.Getenv(name)
 	if value == "" {
-		t.Fatalf("%s is not set; `cargo xtask go` starts servers for these tests", name)
+		t.Fatalf("%s is not set; `cargo xtask integration:go` starts servers for these tests", name)
 	}
 	return value
 }

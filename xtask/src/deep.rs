@@ -15,7 +15,7 @@ pub(crate) fn examples(_: Invocation<'_>) -> Result<(), CommandFailure> {
         let mut tests = cargo(&["test", "--locked", "--manifest-path", &manifest]);
         // The sale under faults builds its seller there too.
         tests.args(["--target-dir", "target/interop/seller"]);
-        run(&mut system::with_servers(&["--frozen-clock"], &tests))?;
+        system::run_with_servers(&["--frozen-clock"], &tests)?;
     }
     Ok(())
 }

@@ -68,7 +68,7 @@ pub(crate) fn node(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
 }
 
 fn run_with_servers(tests: &Command) -> Result<(), CommandFailure> {
-    run(&mut system::with_servers(&["--frozen-clock"], tests))
+    system::run_with_servers(&["--frozen-clock"], tests)
 }
 
 /// The directories of the releases that have this file.

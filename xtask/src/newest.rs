@@ -130,7 +130,9 @@ pub(crate) fn go(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
     let listed = run_quietly(go::tool("go", &module).args(["list", "-m", "-f", direct, "all"]))?;
     run(go::tool("go", &module).args(["get", &manifest]).args(listed.split_whitespace()))?;
     let args = [&[manifest, "-mod=mod".to_owned()], invocation.args].concat();
-    go::test_as_user(&args)
+    let with_newest = Invocation { args: &args, ..invocation };
+    let of_client = go::test_with_recent_go_redis(with_newest);
+    of_client.and(go::test_integration(with_newest))
 }
 
 fn new_directory(name: &str) -> Result<PathBuf, CommandFailure> {

@@ -46,7 +46,7 @@ pub(crate) fn test_in(package: &Path, invocation: Invocation<'_>) -> Result<(), 
         node.args(test_files(&package.join("test"))?);
     }
     // The package has no call that opens a quorum.
-    run(&mut system::with_servers(&["--open-quorum"], &node))
+    system::run_with_servers(&["--open-quorum"], &node)
 }
 
 /// Given only the directory, Node.js 20 would also run the shared code in it.

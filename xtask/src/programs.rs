@@ -4,7 +4,7 @@ use std::process::Command;
 
 use crate::command::{self, CommandFailure, cargo, root};
 use crate::install::{self, InstallOptions};
-use crate::{ci, soak, system};
+use crate::{ci, go, soak, system};
 
 /// Runs a benchmark with these arguments, except a leading `--install`.
 pub(crate) fn bench(args: &[String]) -> Result<(), CommandFailure> {
@@ -15,7 +15,10 @@ pub(crate) fn bench(args: &[String]) -> Result<(), CommandFailure> {
 pub(crate) fn interop(args: &[String]) -> Result<(), CommandFailure> {
     match args.split_last() {
         // The trials mostly wait, so they need no optimized build.
-        Some((last, options)) if last == "faults" => system_tool(options, &["compare"]),
+        Some((last, options)) if last == "faults" => {
+            install::servers::all(InstallOptions::parse(options)?.0)?;
+            system_tool(options, &["compare"])
+        }
         _ => run_with_servers("tenure-system", args),
     }
 }
@@ -23,14 +26,15 @@ pub(crate) fn interop(args: &[String]) -> Result<(), CommandFailure> {
 /// Prints what works at each service: in Rust by the test `each_service_keeps_its_promises`, and
 /// then in Go.
 pub(crate) fn services(args: &[String]) -> Result<(), CommandFailure> {
-    InstallOptions::parse(args)?;
+    let (options, _) = InstallOptions::parse(args)?;
     install::go()?;
+    install::servers::all(options)?;
     ci::run_suite("build:system", args)?;
     let mut test = cargo(&["test", "--quiet", "--workspace", "--all-features", "--test", "it"]);
     command::run(test.args(["--", "--nocapture", "each_service_keeps_its_promises"]))?;
     let mut go = Command::new("go");
     go.args(["test", "-count=1", "-v", "./internal/services"]).current_dir(root().join("go"));
-    command::run(&mut system::with_servers(&[], &go))
+    go::run_with_services(&mut go)
 }
 
 /// Builds the tests, and runs the soak with these arguments, except a leading `--install`.

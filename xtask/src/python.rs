@@ -39,7 +39,7 @@ pub(crate) fn test_in(
 ) -> Result<(), CommandFailure> {
     let mut pytest = tool(environment, "python");
     pytest.args(["-m", "pytest", "bindings/python/tests"]).args(invocation.args);
-    run(&mut system::with_servers(&[], &pytest))
+    system::run_with_servers(&["--twemproxy"], &pytest)
 }
 
 /// A program of an environment, in the root of the workspace, where its settings are. In the

@@ -4,6 +4,7 @@ use std::env;
 use std::process::Command;
 
 use crate::command::{CommandFailure, root, run};
+use crate::install::servers;
 use crate::installed;
 use crate::invocation::Invocation;
 use crate::test::built;
@@ -51,14 +52,14 @@ pub(crate) fn all_faults(invocation: Invocation<'_>) -> Result<(), CommandFailur
     run(program(built::OPTIMIZED_SYSTEM, &["faults", "--full"]).args(invocation.args))
 }
 
-/// A command that starts servers of every setup, and runs `tests` with their addresses in its
-/// environment. `options` are those of `tenure-system with-servers`.
-pub(crate) fn with_servers(options: &[&str], tests: &Command) -> Command {
+/// Starts servers, and runs `tests` with their addresses in its environment. `options` are those of
+/// `tenure-system with-servers`.
+pub(crate) fn run_with_servers(options: &[&str], tests: &Command) -> Result<(), CommandFailure> {
     let mut system = command(&["with-servers"]);
     system.args(options).arg("--").arg(tests.get_program()).args(tests.get_args());
+    system.env(servers::ONE_SERVER, servers::one()?);
     system.envs(tests.get_envs().filter_map(|(name, value)| Some((name, value?))));
-    system.current_dir(tests.get_current_dir().unwrap_or_else(|| root()));
-    system
+    run(system.current_dir(tests.get_current_dir().unwrap_or_else(|| root())))
 }
 
 pub(crate) fn command(args: &[&str]) -> Command {

@@ -49,7 +49,7 @@ func commandSamples(t *testing.T) samples {
 	job := exec.Command(commandFile, "once", "--every", "1d", "report", "/bin/false")
 	job.Env = environment
 	if output, err := job.CombinedOutput(); job.ProcessState.ExitCode() != 1 {
-		t.Fatalf("%v: %s; `cargo xtask go` installs the command and starts a server", err, output)
+		t.Fatalf("%v: %s; `cargo xtask integration:go` installs the command and starts a server", err, output)
 	}
 	dashboard := exec.CommandContext(t.Context(), commandFile, "dashboard", "--listen", "127.0.0.1:0")
 	dashboard.Env = environment

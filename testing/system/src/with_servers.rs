@@ -12,8 +12,13 @@ use crate::releases::frozen_server;
 use crate::scenarios::smallest;
 use crate::{Trouble, ports};
 
-/// Reads `[--frozen-clock | --open-quorum] -- PROGRAM [ARGUMENT…]`. Returns whether the program
-/// has succeeded.
+/// Reads `[OPTION] -- PROGRAM [ARGUMENT…]`. Returns whether the program has succeeded.
+///
+/// Without an option, the program gets servers of every setup, PostgreSQL and MariaDB.
+/// * `--open-quorum` also opens the quorum.
+/// * `--twemproxy` adds twemproxy.
+/// * `--frozen-clock` gives the databases, a server whose clock stands still, and an open quorum.
+/// * `--only-services` gives nothing but the emulated services.
 ///
 /// # Errors
 /// For other arguments, and if a server or the program cannot start.
@@ -24,13 +29,21 @@ pub fn run(args: &[String]) -> Result<bool, Trouble> {
     };
     let mut tests = Command::new(program);
     tests.args(arguments);
-    let [postgres, mariadb] = [SqlKind::Postgres, SqlKind::MariaDb].map(SqlServer::start);
-    tests.env("TENURE_TEST_POSTGRES_URL", postgres.url());
-    tests.env("TENURE_TEST_MYSQL_URL", mariadb.url());
     match options {
         [] => with_every_setup(&mut tests, false),
         [option] if option == "--open-quorum" => with_every_setup(&mut tests, true),
+        [option] if option == "--twemproxy" => {
+            let shards = [(); 2].map(|()| Server::builder(ServerKind::any()).start());
+            let twemproxy =
+                Twemproxy::with_hash_tags(&shards).ok_or("install Debian's package nutcracker")?;
+            with_every_setup(tests.env("TENURE_TEST_TWEMPROXY_URL", twemproxy.url()), false)
+        }
+        [option] if option == "--only-services" => {
+            let services = Services::start();
+            passes(tests.env("TENURE_TEST_SERVICES", services.listed()))
+        }
         [option] if option == "--frozen-clock" => {
+            let _databases = start_databases(&mut tests);
             let server = frozen_server(ServerKind::any());
             let quorum = smallest(Setup::Quorum(3)).kind(ServerKind::any()).start();
             tenure::blocking::Client::connect(&quorum.url())?.open_new(MAX_TTL)?;
@@ -41,7 +54,16 @@ pub fn run(args: &[String]) -> Result<bool, Trouble> {
     }
 }
 
+/// Starts PostgreSQL and MariaDB, and names them to the tests. They run until they are dropped.
+fn start_databases(tests: &mut Command) -> [SqlServer; 2] {
+    let [postgres, mariadb] = [SqlKind::Postgres, SqlKind::MariaDb].map(SqlServer::start);
+    tests.env("TENURE_TEST_POSTGRES_URL", postgres.url());
+    tests.env("TENURE_TEST_MYSQL_URL", mariadb.url());
+    [postgres, mariadb]
+}
+
 fn with_every_setup(tests: &mut Command, opens_quorum: bool) -> Result<bool, Trouble> {
+    let _databases = start_databases(tests);
     let [plain, cluster, sentinels, quorum] =
         [Setup::Server, Setup::Cluster, Setup::Sentinel, Setup::Quorum(3)]
             .map(|setup| smallest(setup).kind(ServerKind::any()).start());
@@ -49,7 +71,6 @@ fn with_every_setup(tests: &mut Command, opens_quorum: bool) -> Result<bool, Tro
         tenure::blocking::Client::connect(&quorum.url())?.open_new(MAX_TTL)?;
     }
     let group = sentinels.sentinel_group().ok_or("no sentinels")?;
-    let services = Services::start();
     let server = || Server::builder(ServerKind::any()).tcp();
     let guarded = server().password(PASSWORD).start();
     let authority = Authority::new();
@@ -65,9 +86,6 @@ fn with_every_setup(tests: &mut Command, opens_quorum: bool) -> Result<bool, Tro
         certificate.cert.display(),
         certificate.key.display(),
     );
-    let shards = [(); 2].map(|()| Server::builder(ServerKind::any()).start());
-    let twemproxy =
-        Twemproxy::with_hash_tags(&shards).ok_or("install Debian's package nutcracker")?;
 
     tests.envs([
         ("TENURE_TEST_URL", plain.url()),
@@ -77,13 +95,11 @@ fn with_every_setup(tests: &mut Command, opens_quorum: bool) -> Result<bool, Tro
         ("TENURE_TEST_QUORUM_URL", quorum.url()),
         ("TENURE_TEST_TLS_URL", format!("rediss://127.0.0.1:{tls_port}?ca={}", ca.display())),
         ("TENURE_TEST_MUTUAL_TLS_URL", mutual_url),
-        ("TENURE_TEST_TWEMPROXY_URL", twemproxy.url()),
         // go-redis takes hosts and ports.
         ("TENURE_TEST_ADDR", addresses(plain.servers())),
         ("TENURE_TEST_CLUSTER_ADDRS", addresses(cluster.servers())),
         ("TENURE_TEST_SENTINEL_ADDRS", addresses(group.sentinels())),
         ("TENURE_TEST_MASTER_NAME", SentinelGroup::NAME.to_owned()),
-        ("TENURE_TEST_SERVICES", services.listed()),
     ]);
     passes(tests)
 }
@@ -103,7 +119,8 @@ pub(crate) fn addresses(servers: &[Server]) -> String {
 /// The longest TTL of a test on the quorum.
 const MAX_TTL: Duration = Duration::from_secs(60);
 
-const USAGE: &str = "usage: with-servers [--frozen-clock | --open-quorum] -- PROGRAM [ARGUMENT…]";
+const USAGE: &str = "usage: with-servers [--open-quorum | --twemproxy | --frozen-clock | \
+    --only-services] -- PROGRAM [ARGUMENT…]";
 
 /// The tests look for it in messages.
 const PASSWORD: &str = "sesame";

@@ -54,7 +54,7 @@ impl Service {
     /// Starts a server, and the service in front of it.
     #[must_use]
     pub fn start(&'static self) -> Emulation {
-        let server = Server::start(ServerKind::Redis70);
+        let server = Server::start(ServerKind::any());
         // The clients of one test all ask for the same kind of tracking.
         let has_noloop = AtomicBool::new(false);
         let proxy = RefusingProxy::to(&server, move |command| {

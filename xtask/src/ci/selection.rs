@@ -108,8 +108,8 @@ mod tests {
         let mut affected = affected_by("go/lock.go");
         affected.sort_unstable();
         let expected =
-            ["check:tidy", "clients", "compat:go", "go:fmt", "go:lint", "go:test", "rust:xtask"];
-        assert_eq!(affected, expected);
+            "check:tidy clients compat:go go:fmt go:lint go:test integration:go rust:xtask";
+        assert_eq!(affected.join(" "), expected);
     }
 
     #[test]
@@ -140,11 +140,36 @@ mod tests {
         assert!(!with_needs(&all(true)).iter().any(|suite| suite.answers_to("newest")));
     }
 
+    fn run_for(name: &str) -> Vec<&'static str> {
+        with_needs(&named(&[name]).unwrap()).iter().map(|suite| suite.name).collect()
+    }
+
+    /// The suites that demand packages of Debian, which only root can install.
+    fn programs_for(name: &str) -> Vec<&'static str> {
+        let all = ["build:servers", "build:databases", "build:twemproxy", "build:promtool"];
+        run_for(name).into_iter().filter(|suite| all.contains(suite)).collect()
+    }
+
+    #[test]
+    fn the_suites_of_a_language_demand_only_the_programs_of_their_own_tests() {
+        assert_eq!(programs_for("go"), [""; 0]);
+        assert_eq!(programs_for("full:go"), [""; 0]);
+        assert_eq!(programs_for("integration:go"), ["build:databases", "build:promtool"]);
+        assert_eq!(programs_for("python"), ["build:databases", "build:twemproxy"]);
+        assert_eq!(programs_for("node"), ["build:databases"]);
+    }
+
+    #[test]
+    fn the_suites_with_several_versions_of_the_server_demand_all_programs() {
+        let names = "rust:library clients compat:command faults stacks full:compat full:migration";
+        for name in names.split(' ') {
+            assert!(programs_for(name).contains(&"build:servers"), "{name}");
+        }
+    }
+
     #[test]
     fn a_suite_brings_the_needs_of_its_needs() {
-        let suites = with_needs(&named(&["python:lint"]).unwrap());
-        let names: Vec<_> = suites.iter().map(|suite| suite.name).collect();
-        assert_eq!(names, ["build:servers", "install:python", "python:lint"]);
+        assert_eq!(run_for("rust:doc"), ["build:servers", "build:rust", "rust:doc"]);
         assert!(named(&["pyhton"]).is_err());
     }
 }

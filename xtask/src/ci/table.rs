@@ -6,6 +6,7 @@
 use super::suite::Load::{Alone, Builds, Busy, Crowds, Waits};
 use super::suite::Tier::{Build, First, Gate, Ordinary, Weekly};
 use super::suite::{Paths, Suite};
+use crate::install::{MARIADB, POSTGRES, PROMTOOL, TWEMPROXY};
 use crate::test::built::{self, Part};
 use crate::{checks, cross, deep, dependencies, go, install, installed, newest, node, page};
 use crate::{frozen, python, soak, stacks, system, test};
@@ -26,33 +27,40 @@ pub(super) const SUITES: &[Suite] = &[
     // The README's test command needs no preparation, as on a newcomer's host.
     Suite { name: "test", tier: Ordinary, needs: &[], reads: &[COMMAND, LIBRARY, TESTKIT, WORLD, COMMAND_TESTS, LIBRARY_TESTS, MANUAL], load: Waits, run: test::basic::run },
 
-    // Builds. Those named `install` run the README's lines, and the later suites test the results.
+    // Programs of the host. `build:servers` has all, and the others spare a suite those that it
+    // does not use. A suite that needs only one Redis or Valkey fetches that itself, without root.
     Suite { name: "build:servers", tier: Build, needs: &[], reads: &[], load: Waits, run: |it| install::all(it.options) },
-    Suite { name: "build:system", tier: Build, needs: SERVERS, reads: &[LIBRARY, TESTKIT, SYSTEM], load: Builds, run: system::build },
-    Suite { name: "install:command", tier: Ordinary, needs: SERVERS, reads: &[LIBRARY, COMMAND, README], load: Builds, run: installed::command },
-    Suite { name: "install:python", tier: Ordinary, needs: SERVERS, reads: &[LIBRARY, BRIDGE, PYTHON, README], load: Builds, run: installed::python },
+    Suite { name: "build:databases", tier: Build, needs: &[], reads: &[], load: Waits, run: |it| install::programs(it.options, &[POSTGRES, MARIADB]) },
+    Suite { name: "build:twemproxy", tier: Build, needs: &[], reads: &[], load: Waits, run: |it| install::programs(it.options, &[TWEMPROXY]) },
+    Suite { name: "build:promtool", tier: Build, needs: &[], reads: &[], load: Waits, run: |it| install::programs(it.options, &[PROMTOOL]) },
+
+    // Builds. Those named `install` run the README's lines, and the later suites test the results.
+    Suite { name: "build:system", tier: Build, needs: &[], reads: &[LIBRARY, TESTKIT, SYSTEM], load: Builds, run: system::build },
+    Suite { name: "install:command", tier: Ordinary, needs: &[], reads: &[LIBRARY, COMMAND, README], load: Builds, run: installed::command },
+    Suite { name: "install:python", tier: Ordinary, needs: &[], reads: &[LIBRARY, BRIDGE, PYTHON, README], load: Builds, run: installed::python },
     Suite { name: "build:rust", tier: Build, needs: SERVERS, reads: &[LIBRARY, TESTKIT], load: Builds, run: built::build },
-    Suite { name: "install:node", tier: Ordinary, needs: &["build:servers", "build:node"], reads: &[LIBRARY, BRIDGE, README], load: Builds, run: installed::node },
+    Suite { name: "install:node", tier: Ordinary, needs: &["build:node"], reads: &[LIBRARY, BRIDGE, README], load: Builds, run: installed::node },
     Suite { name: "build:releases", tier: Build, needs: &["build:system"], reads: &[], load: Builds, run: system::build_releases },
-    Suite { name: "install:git", tier: Ordinary, needs: SERVERS, reads: &[LIBRARY, COMMAND, README], load: Builds, run: installed::command_from_git },
+    Suite { name: "install:git", tier: Ordinary, needs: &[], reads: &[LIBRARY, COMMAND, README], load: Builds, run: installed::command_from_git },
     Suite { name: "build:go", tier: Build, needs: &[], reads: &[GO], load: Busy, run: go::build },
     Suite { name: "build:optimized", tier: Build, needs: SERVERS, reads: &[LIBRARY, TESTKIT, SYSTEM], load: Builds, run: built::build_optimized },
     Suite { name: "build:stacks", tier: Build, needs: &["build:servers", "build:go"], reads: &[STACKS], load: Busy, run: stacks::build },
 
     // Tests in real time.
-    Suite { name: "python:test", tier: Ordinary, needs: &["build:system", "install:command", "install:python"], reads: &[PYTHON_TESTS, MANUAL], load: Waits, run: python::test },
-    Suite { name: "go:test", tier: Ordinary, needs: &["build:system", "install:command", "build:go"], reads: &[GO_TESTS, CASES, MONITORING, MANUAL], load: Waits, run: go::test },
+    Suite { name: "python:test", tier: Ordinary, needs: FOR_PYTHON, reads: &[PYTHON_TESTS, MANUAL], load: Waits, run: python::test },
+    Suite { name: "go:test", tier: Ordinary, needs: &["build:system", "build:go"], reads: &[GO_TESTS, CASES, MANUAL], load: Waits, run: go::test },
     Suite { name: "rust:library", tier: Ordinary, needs: RUST, reads: &[LIBRARY_TESTS, MANUAL, SERVICES], load: Crowds, run: |it| built::run(Part::Library, it) },
     Suite { name: "rust:alone", tier: Ordinary, needs: RUST, reads: &[COMMAND, COMMAND_TESTS], load: Crowds, run: |it| built::run(Part::Alone, it) },
     Suite { name: "rust:command", tier: Ordinary, needs: RUST, reads: &[COMMAND, COMMAND_TESTS, MANUAL], load: Waits, run: |it| built::run(Part::Command, it) },
     Suite { name: "rust:lua", tier: Ordinary, needs: RUST, reads: &[CORE_TESTS], load: Waits, run: |it| built::run(Part::Lua, it) },
-    Suite { name: "compat:command", tier: Ordinary, needs: &["build:releases", "install:command"], reads: &[], load: Waits, run: system::compat },
-    Suite { name: "node:test", tier: Ordinary, needs: &["build:system", "install:node"], reads: &[NODE_TESTS, MANUAL], load: Waits, run: node::test },
+    Suite { name: "compat:command", tier: Ordinary, needs: &["build:servers", "build:releases", "install:command"], reads: &[], load: Waits, run: system::compat },
+    Suite { name: "node:test", tier: Ordinary, needs: FOR_NODE, reads: &[NODE_TESTS, MANUAL], load: Waits, run: node::test },
     Suite { name: "clients", tier: Ordinary, needs: WITH_RELEASES, reads: &[DRIVERS], load: Waits, run: system::clients },
     Suite { name: "rust:unit", tier: Ordinary, needs: RUST, reads: &[COMMAND, BRIDGE, SYSTEM, CASES, SEEDS, MANUAL], load: Waits, run: |it| built::run(Part::Unit, it) },
-    Suite { name: "compat:python", tier: Ordinary, needs: &["build:system", "install:python"], reads: &[FROZEN], load: Waits, run: frozen::python },
-    Suite { name: "compat:go", tier: Ordinary, needs: &["build:system", "build:go"], reads: &[FROZEN, GO_TESTS], load: Waits, run: frozen::go },
-    Suite { name: "compat:node", tier: Ordinary, needs: &["build:system", "install:node"], reads: &[FROZEN], load: Waits, run: frozen::node },
+    Suite { name: "integration:go", tier: Ordinary, needs: FOR_GO_INTEGRATION, reads: &[GO_TESTS, MONITORING, MANUAL], load: Waits, run: go::test_integration },
+    Suite { name: "compat:python", tier: Ordinary, needs: &["build:databases", "build:system", "install:python"], reads: &[FROZEN], load: Waits, run: frozen::python },
+    Suite { name: "compat:go", tier: Ordinary, needs: &["build:databases", "build:system", "build:go"], reads: &[FROZEN, GO_TESTS], load: Waits, run: frozen::go },
+    Suite { name: "compat:node", tier: Ordinary, needs: FOR_NODE, reads: &[FROZEN], load: Waits, run: frozen::node },
 
     // Checks, and tests that do not depend on the clock.
     Suite { name: "check:clippy", tier: Ordinary, needs: &[], reads: ALL_RUST, load: Busy, run: checks::clippy },
@@ -65,10 +73,10 @@ pub(super) const SUITES: &[Suite] = &[
 
     // The release gate.
     Suite { name: "stacks", tier: Gate, needs: WITH_STACKS, reads: &[MANUAL], load: Waits, run: stacks::test },
-    Suite { name: "full:go", tier: Gate, needs: &["build:system", "install:command", "build:go"], reads: &[GO_TESTS, CASES], load: Waits, run: go::test_with_recent_go_redis },
-    Suite { name: "go:crowds", tier: Gate, needs: &["build:system", "build:go"], reads: &[CASES], load: Waits, run: go::test_crowds },
+    Suite { name: "full:go", tier: Gate, needs: &["build:system", "build:go"], reads: &[GO_TESTS, CASES], load: Waits, run: go::test_with_recent_go_redis },
+    Suite { name: "go:crowds", tier: Gate, needs: &["build:go"], reads: &[CASES], load: Waits, run: go::test_crowds },
     Suite { name: "rust:real", tier: Gate, needs: OPTIMIZED, reads: &[WORLD], load: Waits, run: |it| built::run(Part::Real, it) },
-    Suite { name: "full:examples", tier: Gate, needs: &["build:system"], reads: &[EXAMPLES, DRIVERS, FROZEN], load: Busy, run: deep::examples },
+    Suite { name: "full:examples", tier: Gate, needs: &["build:databases", "build:system"], reads: &[EXAMPLES, DRIVERS, FROZEN], load: Busy, run: deep::examples },
     Suite { name: "full:stacks", tier: Gate, needs: &["build:system", "build:stacks"], reads: &[MANUAL, NODE, BRIDGE], load: Builds, run: stacks::with_slow_builds },
     Suite { name: "rust:models", tier: Gate, needs: OPTIMIZED, reads: &[MODELS], load: Busy, run: |it| built::run(Part::Models, it) },
     Suite { name: "rust:world", tier: Gate, needs: OPTIMIZED, reads: &[WORLD, MANUAL], load: Busy, run: |it| built::run(Part::World, it) },
@@ -90,9 +98,9 @@ pub(super) const SUITES: &[Suite] = &[
 
     // Other people's releases can fail these at any time.
     Suite { name: "newest:rust", tier: Weekly, needs: &[], reads: &[LIBRARY, COMMAND], load: Busy, run: newest::rust },
-    Suite { name: "newest:python", tier: Weekly, needs: &["build:system", "install:command", "install:python"], reads: &[PYTHON_TESTS], load: Waits, run: newest::python },
-    Suite { name: "newest:node", tier: Weekly, needs: &["build:system", "install:node"], reads: &[NODE_TESTS], load: Waits, run: newest::node },
-    Suite { name: "newest:go", tier: Weekly, needs: &["build:system", "install:command"], reads: &[GO, GO_TESTS], load: Waits, run: newest::go },
+    Suite { name: "newest:python", tier: Weekly, needs: FOR_PYTHON, reads: &[PYTHON_TESTS], load: Waits, run: newest::python },
+    Suite { name: "newest:node", tier: Weekly, needs: FOR_NODE, reads: &[NODE_TESTS], load: Waits, run: newest::node },
+    Suite { name: "newest:go", tier: Weekly, needs: &["build:databases", "build:promtool", "build:system", "install:command"], reads: &[GO, GO_TESTS], load: Waits, run: newest::go },
     Suite { name: "newest:stacks", tier: Weekly, needs: WITH_STACKS, reads: &[MANUAL], load: Waits, run: stacks::with_newest },
 ];
 
@@ -111,14 +119,25 @@ pub(super) const WITHOUT_ARGUMENTS: &[&str] = &[
 const SERVERS: &[&str] = &["build:servers"];
 const RUST: &[&str] = &["build:rust"];
 const OPTIMIZED: &[&str] = &["build:optimized"];
-const CLIENTS: &[&str] =
-    &["build:system", "install:command", "install:python", "install:node", "build:go"];
+const FOR_PYTHON: &[&str] =
+    &["build:databases", "build:twemproxy", "build:system", "install:command", "install:python"];
+const FOR_NODE: &[&str] = &["build:databases", "build:system", "install:node"];
+const FOR_GO_INTEGRATION: &[&str] =
+    &["build:databases", "build:promtool", "build:system", "install:command", "build:go"];
+#[rustfmt::skip]
+const CLIENTS: &[&str] = &[
+    "build:servers", "build:system", "install:command", "install:python", "install:node",
+    "build:go",
+];
 const WITH_OPTIMIZED: &[&str] =
     &["build:optimized", "install:command", "install:python", "install:node", "build:go"];
 const WITH_STACKS: &[&str] =
     &["build:system", "install:command", "install:python", "install:node", "build:stacks"];
-const WITH_RELEASES: &[&str] =
-    &["build:releases", "install:command", "install:python", "install:node", "build:go"];
+#[rustfmt::skip]
+const WITH_RELEASES: &[&str] = &[
+    "build:servers", "build:releases", "install:command", "install:python", "install:node",
+    "build:go",
+];
 
 // The product. The workspace's manifests, `xtask` and `.ci` are in no list, so they affect all.
 const LIBRARY: Paths =

@@ -7,7 +7,7 @@ use std::process::Command;
 
 use crate::command::{CommandFailure, root, run, run_quietly};
 use crate::install::conda::{self, CondaPackage};
-use crate::install::{self, InstallOptions};
+use crate::install::{self, InstallOptions, servers};
 use crate::invocation::Invocation;
 use crate::system;
 
@@ -39,35 +39,44 @@ pub(crate) fn test(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
     run(tool("go", &snippets).args(["test", "-vet=off", "./..."]))?;
     let mut tests = with_race_detector(&TEST);
     tests.args(["-skip", CROWDS]);
-    let of_client = run(&mut system::with_servers(&[], tests.args(invocation.args)));
-    let with_other_libraries = test_in_user(&["./..."], invocation.args);
+    let of_client = run_with_services(tests.args(invocation.args));
     // It fails unless the first version oversells, and the others are exact.
     let shop = run(tool("go", root()).args(["run", "-C", SHOP, "."]));
-    of_client.and(with_other_libraries).and(shop)
+    of_client.and(shop)
 }
 
 /// Runs the tests that [`test`] skips.
 pub(crate) fn test_crowds(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
     let mut tests = with_race_detector(&TEST);
-    run(&mut system::with_servers(&[], tests.args(["-run", CROWDS]).args(invocation.args)))
+    tests.env(servers::ONE_SERVER, servers::one()?).env(NO_SKIPS, "1");
+    run(tests.args(["-run", CROWDS]).args(invocation.args))
 }
+
+/// Runs the client's own tests. They start their servers themselves, except the emulated services.
+pub(crate) fn run_with_services(tests: &mut Command) -> Result<(), CommandFailure> {
+    system::run_with_servers(&["--only-services"], tests.env(NO_SKIPS, "1"))
+}
+
+/// With this variable, a test fails where plain `go test` would skip it for what the host lacks.
+const NO_SKIPS: &str = "TENURE_TEST_NO_SKIPS";
 
 /// Matches the tests with thousands of callers, which are slow under the race detector.
 const CROWDS: &str = "Crowd|TestASaleKeepsItsRate|TestASlowServerSlowsTheLock";
 
 /// Repeats the client's own tests with a recent go-redis, in place of the oldest.
 pub(crate) fn test_with_recent_go_redis(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
-    test_in_user(&[CLIENT], invocation.args)
+    run_with_services(test_in_user(CLIENT).args(invocation.args))
 }
 
-/// Runs the client's tests, and those with other libraries, in the module [`USER`].
-pub(crate) fn test_as_user(args: &[String]) -> Result<(), CommandFailure> {
-    test_in_user(&WITH_THE_CLIENT, args)
+/// Runs the tests of the module [`USER`]: with SQL databases, Prometheus and other libraries.
+pub(crate) fn test_integration(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
+    system::run_with_servers(&[], test_in_user("./...").args(invocation.args))
 }
 
-fn test_in_user(packages: &[&str], args: &[String]) -> Result<(), CommandFailure> {
+fn test_in_user(packages: &str) -> Command {
     let mut go = tool("go", &root().join(USER));
-    run(&mut system::with_servers(&[], go.args(TEST).args(packages).args(args)))
+    go.args(TEST).arg(packages);
+    go
 }
 
 /// A command for the packages of both published modules.
@@ -75,7 +84,7 @@ fn with_race_detector(verb: &[&str]) -> Command {
     let mut go = Command::new("go");
     go.current_dir(root().join(GOCRON)).args(verb);
     // Optimized whatever `GOFLAGS` says, since the race detector is slow enough.
-    go.args(["-race", "-gcflags=all=-dwarf=false"]).args(WITH_THE_CLIENT);
+    go.args(["-race", "-gcflags=all=-dwarf=false"]).args(["./...", CLIENT]);
     go
 }
 
@@ -83,8 +92,6 @@ fn with_race_detector(verb: &[&str]) -> Command {
 const TEST: [&str; 3] = ["test", "-count=1", "-vet=off"];
 
 const CLIENT: &str = "example.com/tenure/...";
-
-const WITH_THE_CLIENT: [&str; 2] = ["./...", CLIENT];
 
 /// gofmt lists the files that it would change, and succeeds even so.
 pub(crate) fn fmt(_: Invocation<'_>) -> Result<(), CommandFailure> {

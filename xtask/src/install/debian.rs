@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use super::{directory, has};
-use crate::command::{CommandFailure, run_quietly};
+use crate::command::{CommandFailure, root, run_quietly};
 use crate::files::write;
 
 /// Installs packages on the host. That needs root or sudo.
@@ -16,11 +16,14 @@ pub(super) fn install(packages: &[&str]) -> Result<(), CommandFailure> {
 }
 
 fn apt_get(args: &[&str]) -> Result<(), CommandFailure> {
-    let root = run_quietly(Command::new("id").arg("-u"))?.trim() == "0";
-    let mut command = Command::new(if root { "apt-get" } else { "sudo" });
-    if !root {
-        command.args(["--non-interactive", "--preserve-env=DEBIAN_FRONTEND,RUNLEVEL", "apt-get"]);
+    let is_root = run_quietly(Command::new("id").arg("-u"))?.trim() == "0";
+    // Suites install side by side, and `apt-get update` fails instead of waiting for another one.
+    let mut command = Command::new("flock");
+    command.arg("--close").arg(root());
+    if !is_root {
+        command.args(["sudo", "--non-interactive", "--preserve-env=DEBIAN_FRONTEND,RUNLEVEL"]);
     }
+    command.arg("apt-get");
     // The host may be installing its own updates.
     command.args(["--option", "DPkg::Lock::Timeout=600"]);
     // With this run level, the package does not start a server.

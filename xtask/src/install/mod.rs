@@ -42,26 +42,26 @@ impl InstallOptions {
 }
 
 /// A program that tests need, and the packages of Debian that provide it.
-struct Program {
+pub(crate) struct Program {
     name: &'static str,
     packages: &'static [&'static str],
 }
 
-const TWEMPROXY: Program = Program { name: "nutcracker", packages: &["nutcracker"] };
+pub(crate) const TWEMPROXY: Program = Program { name: "nutcracker", packages: &["nutcracker"] };
 const BROWSER: Program =
     Program { name: "chromedriver", packages: &["chromium", "chromium-driver"] };
 const CRON: Program = Program { name: "cron", packages: &["cron"] };
-const PROMTOOL: Program = Program { name: "promtool", packages: &["prometheus"] };
+pub(crate) const PROMTOOL: Program = Program { name: "promtool", packages: &["prometheus"] };
 const SYSTEMD: Program = Program { name: "systemd-analyze", packages: &["systemd"] };
-const POSTGRES: Program = Program { name: "initdb", packages: &["postgresql"] };
-const MARIADB: Program = Program { name: "mariadb-install-db", packages: &["mariadb-server"] };
+pub(crate) const POSTGRES: Program = Program { name: "initdb", packages: &["postgresql"] };
+pub(crate) const MARIADB: Program =
+    Program { name: "mariadb-install-db", packages: &["mariadb-server"] };
 const PGBOUNCER: Program = Program { name: "pgbouncer", packages: &["pgbouncer"] };
 const TIME: Program = Program { name: "time", packages: &["time"] };
 const UWSGI: Program =
     Program { name: "uwsgi_python3", packages: &["uwsgi-core", "uwsgi-plugin-python3"] };
 
-/// Checks that the host has all servers and programs that the suites use. Two calls of `apt-get`
-/// cannot run at once, so one suite installs for all.
+/// Checks that the host has all servers and programs that the suites use.
 pub(crate) fn all(options: InstallOptions) -> Result<(), CommandFailure> {
     let all =
         [TWEMPROXY, BROWSER, CRON, PROMTOOL, SYSTEMD, POSTGRES, PGBOUNCER, MARIADB, TIME, UWSGI];
@@ -77,7 +77,7 @@ pub(crate) fn c_compiler() -> Result<(), CommandFailure> {
 }
 
 /// Checks that the programs are installed.
-fn programs(options: InstallOptions, all: &[Program]) -> Result<(), CommandFailure> {
+pub(crate) fn programs(options: InstallOptions, all: &[Program]) -> Result<(), CommandFailure> {
     let missing: Vec<_> = all.iter().filter(|program| !is_installed(program.name)).collect();
     if missing.is_empty() {
         return Ok(());

@@ -11,7 +11,7 @@ use super::conda::{self, CondaPackage};
 use super::{InstallOptions, TWEMPROXY, debian, in_path};
 use crate::command::{CommandFailure, root, run_quietly};
 
-/// The variable that names the program of the one server for the testkit.
+/// The variable that names the program of the one server, for the testkit and Go's tests.
 pub(crate) const ONE_SERVER: &str = "TENURE_TEST_SERVER";
 
 /// Finds any Redis or Valkey that the tests can use, or else fetches one. Needs no root.

@@ -12,7 +12,7 @@ use std::process::Command;
 
 use self::holder::hold_a_lock;
 use crate::command::{CommandFailure, cargo, root, run, run_quietly};
-use crate::install::servers;
+use crate::install::{self, servers};
 use crate::invocation::Invocation;
 
 /// The variables by which tests find the packages, and their paths from the root of the workspace.
@@ -50,12 +50,13 @@ fn cargo_install(line: &str, prefix: &Path) -> Result<(), CommandFailure> {
     check(holder)
 }
 
-pub(crate) fn python(_: Invocation<'_>) -> Result<(), CommandFailure> {
+pub(crate) fn python(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
     const HOLDER: &str = "\
 import os, sys, tenure
 with tenure.Client(os.environ['TENURE_SERVERS']).lock('demo').acquire(wait=60) as guard:
     print(guard.token, flush=True)
     sys.stdin.read()";
+    install::python(invocation.options)?;
     let environment = emptied(PYTHON_ENVIRONMENT);
     run_quietly(Command::new("python3").args(["-m", "venv"]).arg(&environment))?;
     let pip = || {
