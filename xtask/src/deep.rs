@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use crate::command::{CommandFailure, cargo, root, run, run_quietly};
+use crate::command::{CommandFailure, cargo, root, run_quietly};
 use crate::installed::readme;
 use crate::invocation::Invocation;
 use crate::system;
