@@ -74,7 +74,8 @@ fn with_additional(of_host: Arc<Verifier>, pem: &[u8]) -> Result<Arc<Verifier>, 
     let verifier = if pem.is_empty() {
         of_host
     } else {
-        let additional = CertificateDer::pem_slice_iter(pem).map_while(Result::ok);
+        let pem = pem::without_marks(pem);
+        let additional = CertificateDer::pem_slice_iter(&pem).map_while(Result::ok);
         of_parsable(of_host.certificates().iter().cloned().chain(additional).collect())
     };
     if verifier.trusts_nobody() {

@@ -11,7 +11,7 @@ use crate::address::file::NamedFile;
 
 /// All certificates in a file: at least one.
 pub(super) fn certificates(file: &NamedFile) -> Result<Vec<CertificateDer<'static>>, String> {
-    let bytes = file.read()?;
+    let bytes = without_marks(&file.read()?);
     let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&bytes).collect();
     match all {
         Ok(all) if all.is_empty() => Err(none_in("certificate", file)),
@@ -22,10 +22,16 @@ pub(super) fn certificates(file: &NamedFile) -> Result<Vec<CertificateDer<'stati
 
 /// The first private key in a file.
 pub(super) fn private_key(file: &NamedFile) -> Result<PrivateKeyDer<'static>, String> {
-    PrivateKeyDer::from_pem_slice(&file.read()?).map_err(|error| match error {
+    PrivateKeyDer::from_pem_slice(&without_marks(&file.read()?)).map_err(|error| match error {
         Error::NoItemsFound => none_in("key", file),
         error => malformed(file, &error),
     })
+}
+
+/// Replaces each byte order mark with a line break, since the parser skips a `-----BEGIN` that does
+/// not begin its line. A bundle that was joined from files may have a mark before each of them.
+pub(super) fn without_marks(pem: &[u8]) -> Vec<u8> {
+    String::from_utf8_lossy(pem).replace('\u{feff}', "\n").into_bytes()
 }
 
 pub(super) fn unusable(file: &NamedFile, error: &dyn Display) -> String {

@@ -1,6 +1,7 @@
 //! Encrypted connections.
 
 mod connections;
+mod marks;
 mod options;
 mod refusals;
 mod rotation;
