@@ -49,7 +49,7 @@ pub(super) const SUITES: &[Suite] = &[
     // Tests in real time.
     Suite { name: "python:test", tier: Ordinary, needs: FOR_PYTHON, reads: &[PYTHON_TESTS, MANUAL], load: Waits, run: python::test },
     Suite { name: "go:test", tier: Ordinary, needs: &["build:system", "build:go"], reads: &[GO_TESTS, CASES, MANUAL], load: Waits, run: go::test },
-    Suite { name: "rust:library", tier: Ordinary, needs: RUST, reads: &[LIBRARY_TESTS, MANUAL, SERVICES], load: Crowds, run: |it| built::run(Part::Library, it) },
+    Suite { name: "rust:library", tier: Ordinary, needs: RUST, reads: &[LIBRARY_TESTS, CASES, MANUAL, SERVICES], load: Crowds, run: |it| built::run(Part::Library, it) },
     Suite { name: "rust:alone", tier: Ordinary, needs: RUST, reads: &[COMMAND, COMMAND_TESTS], load: Crowds, run: |it| built::run(Part::Alone, it) },
     Suite { name: "rust:command", tier: Ordinary, needs: RUST, reads: &[COMMAND, COMMAND_TESTS, MANUAL], load: Waits, run: |it| built::run(Part::Command, it) },
     Suite { name: "rust:lua", tier: Ordinary, needs: RUST, reads: &[CORE_TESTS], load: Waits, run: |it| built::run(Part::Lua, it) },
@@ -156,7 +156,7 @@ const PYTHON_TESTS: Paths = &["bindings/python/tests/", "mypy.ini", "ruff.toml"]
 const NODE_TESTS: Paths = &["bindings/node/test/"];
 const GO_TESTS: Paths = &["testing/go/", "examples/shop/"];
 const BENCH: Paths = &["testing/bench/"];
-const CASES: Paths = &["testing/overload/", "testing/quorum/", "testing/topology/"];
+const CASES: Paths = &["testing/overload/", "testing/quorum/", "testing/replies/", "testing/topology/"];
 const DRIVERS: Paths = &["testing/drivers/", "!testing/drivers/README.md"];
 const FROZEN: Paths = &["testing/system/frozen/"];
 const MODELS: Paths = &["testing/models/"];
