@@ -2,7 +2,7 @@
 
 use tenure_core::LockKey;
 
-use super::{BoxError, Loss, named};
+use super::{BoxError, Loss, named, without_full_stop};
 
 /// Why a guarded `read`, `commit` or `fence` has failed.
 ///
@@ -31,9 +31,10 @@ pub enum GuardError {
     },
     /// A command of a commit has failed. As with `MULTI`, the commands before it were applied.
     #[error(
-        "committing under {}: command {number} has failed: {reason}; the commands before it \
+        "committing under {}: command {number} has failed: {}; the commands before it \
          were applied, and those after it were not",
-        named(Some(key))
+        named(Some(key)),
+        without_full_stop(reason)
     )]
     #[non_exhaustive]
     CommandFailed {

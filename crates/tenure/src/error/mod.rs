@@ -93,6 +93,11 @@ fn named(key: Option<&LockKey>) -> String {
     key.map_or_else(|| "a lock".to_owned(), |key| Shown::quoted(key.as_bytes()).to_string())
 }
 
+/// A server's sentence as a clause, so that a message can go on after it.
+pub(crate) fn without_full_stop(words: &str) -> &str {
+    words.trim_end_matches('.')
+}
+
 /// The operation with the errors of the servers, in one line.
 fn described(doing: &str, errors: &NodeErrors) -> String {
     let hint = hint(errors.iter());

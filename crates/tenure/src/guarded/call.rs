@@ -12,9 +12,9 @@ use super::{
 use crate::{
     clock,
     engine::{Command, ops},
-    error::GuardError,
+    error::{GuardError, without_full_stop},
     guard::Lease,
-    node::{DataRequest, MAX_DATA_SIZE},
+    node::{DataRequest, MAX_DATA_SIZE, denies_key},
 };
 
 /// What to send for a read or a commit, and how to judge the answer.
@@ -139,6 +139,7 @@ impl GuardedCall {
 
     /// The meaning of an error that concerns the call or its grant, and not the server's state.
     pub(super) async fn rejection(&self, error: &str) -> Option<GuardError> {
+        let error = without_full_stop(error);
         let (code, words) = code_and_words(error);
         // The list of commands is longer than other messages.
         let words = Shown::new(words).at_most(2 * Shown::MAX);
@@ -147,6 +148,10 @@ impl GuardedCall {
             "NOLOCK" => self.explain_missing_grant(false).await,
             "NOTALLOWED" => invalid(&self.lock, words.to_string()),
             "CROSSSLOT" => invalid(&self.lock, format!("{words}; {ONE_TAG}")),
+            "NOPERM" if denies_key(without_prefix(error)) => invalid(
+                &self.lock,
+                format!("{words}; a key's prefix may be missing; {PERMISSIONS}"),
+            ),
             "NOPERM" => invalid(&self.lock, format!("{words}; {PERMISSIONS}")),
             _ if refuses_scripts(error) => {
                 invalid(&self.lock, format!("{}; {SCRIPTS}", Shown::new(error)))
@@ -168,7 +173,7 @@ impl GuardedCall {
     }
 
     pub(super) fn unknown(&self, error: &str) -> GuardError {
-        let error = Shown::new(error).at_most(2 * Shown::MAX);
+        let error = Shown::new(without_full_stop(error)).at_most(2 * Shown::MAX);
         let reason = match self.receipt {
             // Under this lease, the commit could still arrive after a read.
             Some(_) => format!(

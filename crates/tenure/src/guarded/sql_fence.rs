@@ -18,7 +18,7 @@ use super::{
 };
 use crate::{
     clock,
-    error::{BoxError, GuardError},
+    error::{BoxError, GuardError, without_full_stop},
     guard::Lease,
     platform::random,
 };
@@ -152,7 +152,7 @@ impl SqlFence {
             }
             _ => {}
         }
-        let shown = Shown::new(error.message());
+        let shown = Shown::new(without_full_stop(error.message()));
         if let Some(remedy) = error.remedy() {
             return Err(invalid(&self.lock, format!("{shown}; {remedy}")));
         }

@@ -11,7 +11,13 @@ use super::{
     call::{GuardedCall, without_prefix, word},
     leases::{Leases, unavailable},
 };
-use crate::{clock, engine::Command, error::GuardError, guard::Lease, node::lacks_script};
+use crate::{
+    clock,
+    engine::Command,
+    error::{GuardError, without_full_stop},
+    guard::Lease,
+    node::lacks_script,
+};
 
 /// What the user's client must send for a read or a commit, and how to judge its answer.
 #[derive(Debug)]
@@ -125,7 +131,7 @@ impl RedisCall {
         let reason = format!(
             "the cluster refuses the call while the keys' slot migrates: {}; {outcome}; if the \
              migration is stuck, run `redis-cli --cluster fix`",
-            Shown::new(error)
+            Shown::new(without_full_stop(error))
         );
         Err(unavailable(&self.call.lock, reason))
     }

@@ -29,7 +29,7 @@ use in_use::InUseCount;
 pub(crate) use instance::{ServerInstance, field as info_field};
 pub(crate) use link::{Backlog, KeySpace, Link, PendingKeySpace, PendingLevel, Reach};
 pub(crate) use redis::{
-    DataAttempt, DataReply, DataRequest, Inquiry, MAX_DATA_SIZE, Pipeline, lacks_script,
+    DataAttempt, DataReply, DataRequest, Inquiry, MAX_DATA_SIZE, Pipeline, denies_key, lacks_script,
 };
 pub(crate) use release_listener::ReleaseListener;
 pub(crate) use rows::{KeyPage, PendingRead, Rows};

@@ -6,7 +6,7 @@ use tenure_core::Shown;
 
 use crate::{
     address::{ServerAddress, Source},
-    error::{NodeError, NodeErrorKind, Remedy},
+    error::{NodeError, NodeErrorKind, Remedy, without_full_stop},
 };
 
 /// Converts an error reply into a [`NodeError`], whose text does not repeat the password.
@@ -49,12 +49,24 @@ pub(super) fn of_reply(node: &Arc<str>, address: &ServerAddress, words: &str) ->
     if kind == NodeErrorKind::Down && first_word(words) != "MASTERDOWN" {
         error = error.remedied_by(Remedy::Wait);
     }
+    if denies_key(words) {
+        error = error.reworded(None, KEY_ADVICE);
+    }
+    if is_protected_mode(words) {
+        error = error.reworded(Some("is in protected mode"), PROTECTED_MODE_ADVICE);
+    }
     let explained = SCRIPT_REFUSALS.iter().find(|(part, ..)| shown.contains(part));
     if let Some((_, what, advice)) = explained {
         error = error.reworded(Some(what), advice);
     }
     error.with_source(shown)
 }
+
+const KEY_ADVICE: &str =
+    "a key's prefix may be missing; docs/acl.md lists the keys that a lock needs";
+
+const PROTECTED_MODE_ADVICE: &str = "give it a password, and put that before the host \
+                                     (user:password@host), or use ?password_file=/path";
 
 /// Refusals of scripts whose own words do not help: a part of those, the cause, and the advice.
 const SCRIPT_REFUSALS: [(&str, &str, &str); 3] = [
@@ -129,9 +141,10 @@ pub(super) fn is_of_replica(error: &NodeError) -> bool {
 
 /// Whether the server does not have the script in its cache.
 ///
-/// Only the first word is compared, since the text differs between Redis and Valkey.
+/// Any text may follow the code, since Redis and Valkey differ. Older versions of Kvrocks put `ERR`
+/// before the code, and only their exact words count.
 pub(super) fn is_noscript(words: &str) -> bool {
-    first_word(words) == "NOSCRIPT"
+    first_word(words) == "NOSCRIPT" || words.starts_with("ERR NOSCRIPT No matching script")
 }
 
 /// Whether `EVAL` may succeed after this error of `EVALSHA`. A user's Redis client may have put its
@@ -140,6 +153,18 @@ pub(crate) fn lacks_script(words: &str) -> bool {
     let lower = words.to_ascii_lowercase();
     let is_about_command = lower.starts_with("noperm") || lower.contains("unknown ");
     is_noscript(words) || is_about_command && lower.contains("evalsha")
+}
+
+/// Whether the user's ACL denies a key, and not a command or a channel.
+pub(crate) fn denies_key(words: &str) -> bool {
+    let signs = ["one of the keys", "access a key", "' key"];
+    first_word(words) == "NOPERM" && signs.iter().any(|sign| words.contains(sign))
+}
+
+/// Whether the server admits no client from another host, since it has no password. It closes the
+/// connection after this reply.
+pub(super) fn is_protected_mode(words: &str) -> bool {
+    first_word(words) == "DENIED" && words.contains("protected mode")
 }
 
 /// Whether a cluster node does not serve a slot now.
@@ -208,6 +233,9 @@ fn classify(words: &str) -> (NodeErrorKind, Effect) {
 }
 
 fn classify_known(words: &str) -> Option<(NodeErrorKind, Effect)> {
+    if is_noscript(words) {
+        return Some((NodeErrorKind::Refused, Effect::None));
+    }
     if let Some(kind) = kind_of_code(first_word(words)) {
         return Some((kind, Effect::None));
     }
@@ -238,7 +266,7 @@ fn kind_of_code(code: &str) -> Option<NodeErrorKind> {
         "ASK" | "TRYAGAIN" => Kind::Migrating,
         "MOVED" | "CROSSSLOT" => Kind::WrongNode,
         "NOPROTO" => Kind::Protocol,
-        "NOSCRIPT" | "DENIED" => Kind::Refused,
+        "DENIED" => Kind::Refused,
         _ => return None,
     })
 }
@@ -316,9 +344,9 @@ fn without_arguments(words: &str) -> &str {
     words.split(", with args").next().unwrap_or(words)
 }
 
-/// The server's own words, of limited length.
+/// The server's own words, of limited length and ready for advice to follow.
 fn shortened(words: &str) -> String {
-    Shown::new(without_arguments(words)).to_string()
+    Shown::new(without_full_stop(without_arguments(words))).to_string()
 }
 
 #[cfg(test)]
@@ -367,6 +395,8 @@ mod tests {
             "ERR Script attempted to execute a command while the cluster is down",
             "ERR Connection refused",
             "no upstream host",
+            "NOSCRIPT No matching script. Please use EVAL.",
+            "ERR NOSCRIPT No matching script. Please use EVAL",
         ] {
             assert_eq!(classify(words).1, Effect::None, "{words}");
         }
@@ -377,6 +407,7 @@ mod tests {
             "WRONGTYPE Operation against a key holding the wrong kind of value",
             "ERR No route to host",
             "ERR Invalid argument",
+            "ERR NOSCRIPT is not what I mean",
             "",
         ] {
             assert_eq!(classify(words).1, Effect::Possible, "{words}");

@@ -243,11 +243,13 @@ impl Handshake {
         // Envoy does not read the login in `HELLO`, and demands `AUTH` first.
         let demands_auth = matches!(incoming, Incoming::Error(words) if words.starts_with("NOAUTH"))
             && self.server.address.login.is_some();
-        self.lacks_hello = demands_auth
-            || matches!(
-                error.kind(),
-                Kind::UnknownCommand | Kind::Protocol | Kind::NoPermission | Kind::Refused
-            );
+        let refuses_all =
+            matches!(incoming, Incoming::Error(words) if fault::is_protected_mode(words));
+        let may_concern_hello = matches!(
+            error.kind(),
+            Kind::UnknownCommand | Kind::Protocol | Kind::NoPermission | Kind::Refused
+        );
+        self.lacks_hello = demands_auth || may_concern_hello && !refuses_all;
         if self.opening != Opening::Careful || !self.lacks_hello {
             self.refusal = Some(error);
             return;
@@ -282,9 +284,14 @@ impl Handshake {
         self.expected.is_empty()
     }
 
-    /// Whether the server has answered anything.
-    pub(super) fn is_answered(&self) -> bool {
-        self.is_answered
+    /// Whether the server has hung up on every way to start, as one does that expects TLS.
+    pub(super) fn is_hung_up_on(&self, error: &NodeError) -> bool {
+        self.has_hung_up(error) && self.other_way(error).is_none()
+    }
+
+    /// Whether the server has closed this connection without any answer.
+    fn has_hung_up(&self, error: &NodeError) -> bool {
+        !self.is_answered && error.kind() == NodeErrorKind::Disconnected
     }
 
     pub(super) fn hello(&self) -> Option<Hello> {
@@ -299,7 +306,7 @@ impl Handshake {
     /// How to start again at once after this error. `None` if the server has given another reason
     /// for its refusal, or if every way was tried.
     pub(super) fn other_way(&self, error: &NodeError) -> Option<Opening> {
-        let has_hung_up = !self.is_answered && error.kind() == NodeErrorKind::Disconnected;
+        let has_hung_up = self.has_hung_up(error);
         match self.opening {
             Opening::Eager if has_hung_up || self.lacks_hello => Some(Opening::Careful),
             Opening::Careful if has_hung_up => Some(Opening::Plain),

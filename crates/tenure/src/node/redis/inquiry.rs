@@ -131,7 +131,10 @@ impl Inquiry {
                 }
                 Err(error) => Some(error),
             };
-            if let Some(error) = error {
+            if let Some(mut error) = error {
+                if handshake.is_hung_up_on(&error) {
+                    error = self.socket.explain_hang_up(&self.server, &self.context, error).await;
+                }
                 let other_way = handshake.other_way(&error);
                 return Err((error, other_way));
             }

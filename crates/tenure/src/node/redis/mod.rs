@@ -12,7 +12,8 @@
 //! socket       the framed socket of every connection
 //! ```
 //!
-//! Each hazard below has cost users of other libraries a lock.
+//! Each hazard below has cost users of other libraries a lock. `tests/it/wire/oddities.rs` runs the
+//! oddities of servers through each kind of connection, so give a new one a row there.
 //!
 //! # Late and misplaced messages
 //!
@@ -109,7 +110,7 @@ mod socket;
 pub(super) use self::routed::RedisNode;
 pub(crate) use self::{
     data::{DataAttempt, DataReply, DataRequest},
-    fault::lacks_script,
+    fault::{denies_key, lacks_script},
     inquiry::{Inquiry, Pipeline},
     resp::MAX_DATA_SIZE,
 };

@@ -5,6 +5,8 @@ mod plain;
 mod programs;
 mod refusals;
 mod replica;
+mod replies;
 mod rights;
 mod secrets;
 mod trouble;
+mod wording;

@@ -3,10 +3,11 @@
 
 use std::{collections::BTreeSet, thread};
 
-use tenure::{ExtendError, LockOptions, NodeErrorKind, ReleaseError, blocking};
+use tenure::{ExtendError, LockOptions, NodeErrorKind, ReleaseError, blocking, data::cmd};
 use tenure_core::script;
 use tenure_testkit::{Server, ServerKind, eventually, unique_key};
 
+use super::wording::PREFIX_ADVICE;
 use crate::{
     LIMIT, LONG,
     results::{node_error, when_lost},
@@ -204,6 +205,22 @@ fn the_permissions_of_a_viewer_are_enough_to_look_and_for_nothing_else() {
         let free = connect_as(&server, &rights).lock(unique_key("lock:order:8"));
         assert_eq!(node_error(&free.acquire().unwrap_err()).kind(), NodeErrorKind::NoPermission);
         holder.release().unwrap();
+    });
+}
+
+#[test]
+fn a_forgotten_prefix_is_named_under_the_documented_permissions() {
+    let rights = documented("app");
+    with_each_kind(|kind| {
+        let server = Server::builder(kind).tcp().start();
+        let client = connect_as(&server, &rights);
+        let error = client.lock("order:7").acquire_within(LIMIT).unwrap_err();
+        assert_eq!(node_error(&error).kind(), NodeErrorKind::NoPermission, "{kind}: {error}");
+        assert!(error.to_string().contains(PREFIX_ADVICE), "{kind}: {error}");
+
+        let guard = client.lock("lock:order:7").ttl(LONG).acquire_within(LIMIT).unwrap();
+        let error = guard.data().read::<i64>(cmd("GET", "7")).unwrap_err();
+        assert!(error.to_string().contains(PREFIX_ADVICE), "{kind}: {error}");
     });
 }
 

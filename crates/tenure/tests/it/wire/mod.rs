@@ -7,6 +7,8 @@ mod credentials;
 mod foreign;
 pub(crate) mod hostile;
 mod login;
+#[cfg(feature = "tls")]
+mod oddities;
 pub(crate) mod renewal;
 mod rotation;
 pub(crate) mod scripts;

@@ -36,10 +36,8 @@ pub(super) async fn serve(link: &Rc<LinkHandle>, socket: Socket) -> ConnectionEn
     };
     let mut error = connection.until_over().await;
     let socket = connection.socket;
-    if link.drive_open(|open| open.is_hung_up_on(&error)).unwrap_or(false)
-        && socket.lacks_tls(&link.server, &link.context).await
-    {
-        error = link.server.error(NodeErrorKind::TlsRequired);
+    if link.drive_open(|open| open.is_hung_up_on(&error)).unwrap_or(false) {
+        error = socket.explain_hang_up(&link.server, &link.context, error).await;
     }
     socket.abort();
     link.drive(|it| it.end_connection(clock::now(), error))

@@ -608,10 +608,7 @@ impl<'a> OpenLink<'a> {
 
     /// Whether the server has hung up on every way to start, as one does that expects TLS.
     pub(super) fn is_hung_up_on(&self, error: &NodeError) -> bool {
-        let handshake = self.session.greeting.handshake();
-        error.kind() == NodeErrorKind::Disconnected
-            && !handshake.is_answered()
-            && handshake.other_way(error).is_none()
+        self.session.greeting.handshake().is_hung_up_on(error)
     }
 
     /// The error for a message that the server should not have sent.

@@ -115,14 +115,21 @@ impl Socket {
         self.stream.may_die_silently()
     }
 
-    /// Whether the server, which has closed this connection at its first command, expects TLS.
-    pub(super) async fn lacks_tls(&self, server: &Server, context: &NodeContext) -> bool {
-        match (&self.stream, &server.address.place) {
-            (Stream::Tcp(_), Endpoint::Tcp { host, port }) => {
-                probe::expects_tls(host, *port, &context.timers).await
-            }
-            _ => false,
+    /// The error of a server that has closed this connection at its first command: that it expects
+    /// TLS, or else `hang_up` itself.
+    pub(super) async fn explain_hang_up(
+        &self,
+        server: &Server,
+        context: &NodeContext,
+        hang_up: NodeError,
+    ) -> NodeError {
+        if let (Stream::Tcp(_), Endpoint::Tcp { host, port }) =
+            (&self.stream, &server.address.place)
+            && probe::expects_tls(host, *port, &context.timers).await
+        {
+            return server.error(NodeErrorKind::TlsRequired);
         }
+        hang_up
     }
 
     /// The certificates that the server has shown, its own first.
