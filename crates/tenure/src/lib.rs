@@ -267,6 +267,7 @@ pub mod inspect;
 pub mod job;
 pub mod list;
 mod lock;
+mod measured;
 mod node;
 pub mod options;
 mod platform;

@@ -303,7 +303,8 @@ fn grace(
         return Err(Failure::new(exit::USAGE, what).hint("use a longer --ttl"));
     }
     warnings.push(format!("{what}, so that is used; a longer --ttl permits more"));
-    Ok(longest)
+    // As in the warning: the library's messages show a setting with all its decimals.
+    Ok(Duration::from_millis(duration::ms(longest)))
 }
 
 fn default_grace(ttl: Duration) -> Duration {
@@ -579,3 +580,15 @@ waited_ms, held_ms, fence, child_status, child_signal, holder (if another holds 
 lost, taken_by; where they apply, prefix, slots, also (key, fence and slots of each further
 lock) and lost_key. A file keeps its content until the report is written.
 ";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_shortened_kill_after_is_whole_milliseconds() {
+        let wanted = Some(Duration::from_secs(5));
+        let shortened = grace(Duration::from_millis(8_001), wanted, &mut Vec::new()).unwrap();
+        assert_eq!(shortened, Duration::from_millis(3_859));
+    }
+}

@@ -8,6 +8,7 @@ use super::request::AcquireRequest;
 use crate::{
     clock,
     error::{NodeError, NodeErrorKind},
+    measured::Measured,
 };
 
 /// The time limit of one attempt, and its origin.
@@ -61,15 +62,16 @@ impl Limit {
         if error.kind() != NodeErrorKind::TimedOut || !is_bare {
             return error;
         }
-        let source = match self.source {
-            LimitSource::Setting => "the configured node limit",
+        let computed = Measured(self.span);
+        let limit = match self.source {
+            LimitSource::Setting => format!("{:?}, the configured node limit", self.span),
             LimitSource::Ttl { ttl, grows } => {
                 let hint = if grows { "; use a longer TTL or node limit" } else { "" };
-                &format!("the limit for a TTL of {:?}{hint}", ttl.get())
+                format!("{computed}, the limit for a TTL of {:?}{hint}", ttl.get())
             }
-            LimitSource::Wait => "the rest of the wait",
+            LimitSource::Wait => format!("{computed}, the rest of the wait"),
         };
-        error.with_source(format!("no answer within {:?}, {source}", self.span))
+        error.with_source(format!("no answer within {limit}"))
     }
 }
 
@@ -118,18 +120,14 @@ pub(super) fn can_be_renewed(ttl: Ttl, round_trip: Duration) -> bool {
 
 /// The error if the nodes are too far away for a lease with this TTL.
 pub(super) fn too_far(name: &Arc<str>, ttl: Ttl, round_trip: Duration) -> NodeError {
-    let wanted = whole_ms(round_trip * TRIPS + MIN_LIMIT * 2);
+    let wanted = Measured(round_trip * TRIPS + MIN_LIMIT * 2);
     let words = format!(
-        "a round trip takes {:?}, so a lease with a TTL of {:?} expires before a renewal is \
-         answered; use a TTL of at least {wanted:?}",
-        whole_ms(round_trip),
+        "a round trip takes {}, so a lease with a TTL of {:?} expires before a renewal is \
+         answered; use a TTL of at least {wanted}",
+        Measured(round_trip),
         ttl.get()
     );
     NodeError::new(name, NodeErrorKind::TooFar).with_source(words)
-}
-
-pub(super) fn whole_ms(span: Duration) -> Duration {
-    Duration::from_millis(u64::try_from(span.as_millis()).unwrap_or(u64::MAX))
 }
 
 /// The limit for one request to one node: a quarter of the TTL, from 50 ms to 2 s. After an
@@ -165,3 +163,25 @@ pub(super) const LAST_TRY: Duration = Duration::from_millis(250);
 /// How long a call waits for the other nodes once a majority has answered: a round trip to another
 /// continent.
 pub(super) const MINORITY_LIMIT: Duration = Duration::from_millis(250);
+
+#[cfg(test)]
+mod tests {
+    use std::error::Error as _;
+
+    use super::*;
+
+    #[test]
+    fn a_computed_limit_is_shown_rounded_and_a_configured_one_exactly() {
+        let ttl = Ttl::new(Duration::from_secs(4)).unwrap();
+        for (source, expected) in [
+            (LimitSource::Setting, "1.0234s, the configured node limit"),
+            (LimitSource::Ttl { ttl, grows: false }, "1.023s, the limit for a TTL of 4s"),
+            (LimitSource::Wait, "1.023s, the rest of the wait"),
+        ] {
+            let limit = Limit { span: Duration::from_micros(1_023_400), source };
+            let error = limit.explain(NodeError::new(&Arc::from("a"), NodeErrorKind::TimedOut));
+            let cause = error.source().unwrap().to_string();
+            assert_eq!(cause, format!("no answer within {expected}"));
+        }
+    }
+}

@@ -5,6 +5,7 @@ use std::{error::Error, fmt, time::Duration};
 use tenure_core::{Holder, HolderLabel, LockKey, TtlLeft};
 
 use super::{ConfigError, Loss, NodeError, NodeErrorKind, STOPPED, hint, named};
+use crate::measured::Measured;
 
 /// Why a lock was not acquired.
 ///
@@ -33,9 +34,10 @@ pub enum AcquireError {
     },
     /// The lock was held for the whole wait. No key of this call remains.
     #[error(
-        "acquiring {}: {} still holds it after {waited:?}: {holder}; {}",
+        "acquiring {}: {} still holds it after {}: {holder}; {}",
         named(Some(key)),
         if *is_own { "this client itself" } else { "another client" },
+        Measured(*waited),
         end(*ttl_left, *is_own)
     )]
     #[non_exhaustive]
@@ -273,3 +275,21 @@ impl fmt::Display for NoQuorum {
 
 /// The text includes all errors of the servers, so there is no source.
 impl Error for NoQuorum {}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_time_of_a_wait_is_shown_rounded() {
+        let error = AcquireError::TimedOut {
+            key: LockKey::new("k").unwrap(),
+            waited: Duration::from_nanos(1_023_445_928),
+            holder: Holder::from_value(b"another library"),
+            ttl_left: TtlLeft::Ends(Duration::from_secs(5)),
+            is_own: false,
+        };
+        let message = error.to_string();
+        assert!(message.contains("still holds it after 1.023s: "), "{message}");
+    }
+}

@@ -9,10 +9,11 @@ use crate::{
     clock,
     engine::{
         command::Acquired,
-        limits::{LAST_TRY, whole_ms},
+        limits::LAST_TRY,
         local_queue::{Observation, RECENT},
     },
     error::{AcquireError, NoQuorum, NodeError, NodeErrorKind},
+    measured::Measured,
 };
 
 impl<P: Acquiring> Caller<'_, P> {
@@ -92,8 +93,8 @@ impl<P: Acquiring> Caller<'_, P> {
             let error = NodeError::new(name, NodeErrorKind::Overloaded);
             error.reworded(Some("is slow"), "wait longer, or reduce the server's load")
         };
-        let delay = whole_ms(backlog.delay);
-        error.with_source(format!("its answers are {delay:?} late, so this call has sent nothing"))
+        let delay = Measured(backlog.delay);
+        error.with_source(format!("its answers are {delay} late, so this call has sent nothing"))
     }
 }
 

@@ -14,6 +14,7 @@ use crate::{
         patience::{Patience, is_outage, sleep_until},
         period::{Interval, Period},
     },
+    measured::Measured,
 };
 
 /// Jobs that a service schedules itself.
@@ -93,7 +94,7 @@ impl Lock {
         wall_us: u64,
     ) -> Result<(Interval, Interval), AcquireError> {
         period.intervals_around(wall_us).ok_or_else(|| {
-            let value = format!("at {:?} since 1970", Duration::from_micros(wall_us));
+            let value = format!("at {} since 1970", Measured(Duration::from_micros(wall_us)));
             let bound = "no scheduled time is near that, so set the clock";
             self.bad_input(ConfigError::setting("the server's clock", value, bound))
         })

@@ -62,6 +62,7 @@ use crate::{
     clock::{self, Timers},
     error::{NodeError, NodeErrorKind, Remedy},
     event,
+    measured::Measured,
     node::{
         Backend, InUse, Link, Node, OnMove, PendingData, PendingInquiries, PendingLayout,
         PendingReply, QueueWaiter, RetryContext, Sharding,
@@ -409,7 +410,6 @@ fn with_time(error: NodeError, began: Timestamp, deadline: Timestamp) -> NodeErr
     if error.kind() != NodeErrorKind::TimedOut || !is_bare || now >= deadline {
         return error;
     }
-    let waited_ms = u64::try_from(now.since(began).as_millis()).unwrap_or(u64::MAX);
-    let waited = Duration::from_millis(waited_ms);
-    error.with_source(format!("no answer within {waited:?}, when the connection timed out"))
+    let waited = Measured(now.since(began));
+    error.with_source(format!("no answer within {waited}, when the connection timed out"))
 }
