@@ -2,7 +2,7 @@
 
 mod freeze;
 mod orphans;
-mod program;
+pub(crate) mod program;
 mod terminal;
 pub(crate) mod witness;
 
@@ -21,10 +21,9 @@ use rustix::{
     },
 };
 
-pub(crate) use self::{orphans::Remaining, program::check as check_program, terminal::Terminal};
+pub(crate) use self::{orphans::Remaining, terminal::Terminal};
 use crate::{
     exit,
-    failure::Failure,
     messages::print_message,
     system::{self, ProcessInfo, adopt_orphans, descendants, group_of},
 };
@@ -107,12 +106,8 @@ impl Child {
     ///
     /// # Errors
     ///
-    /// A [`Failure`] that distinguishes a missing file, a file that cannot be executed, and a lack
-    /// of system resources.
-    pub(crate) fn start(
-        mut command: Command,
-        terminal: Option<&Terminal>,
-    ) -> Result<Self, Failure> {
+    /// The system's error, which [`program::cannot_run`] explains.
+    pub(crate) fn start(mut command: Command, terminal: Option<&Terminal>) -> io::Result<Self> {
         let shares_group = terminal.is_some_and(Terminal::is_shared);
         if !shares_group {
             command.process_group(0);
@@ -121,8 +116,7 @@ impl Child {
         system::prepare(&mut command, handed_over.map(Terminal::tty));
         let strangers = if has_children() { descendants(&[]) } else { Vec::new() };
         adopt_orphans();
-        let child =
-            command.spawn().map_err(|error| program::cannot_run(command.get_program(), &error))?;
+        let child = command.spawn()?;
         let pid = Pid::from_child(&child);
         let end = Cell::new(None);
         let refusal_was_said = Cell::new(false);

@@ -1,6 +1,12 @@
-//! Finds the program of a command.
+//! Finds the program of a command, and explains why it does not start.
 
-use std::{env, ffi::OsStr, io, os::unix::ffi::OsStrExt as _, path::PathBuf};
+use std::{
+    env,
+    ffi::OsStr,
+    io,
+    os::unix::ffi::OsStrExt as _,
+    path::{Path, PathBuf},
+};
 
 use rustix::{
     fs::{Access, access},
@@ -16,14 +22,9 @@ use crate::{
 ///
 /// # Errors
 ///
-/// The [`Failure`] with which the program would not start.
-pub(crate) fn check(program: &OsStr) -> Result<(), Failure> {
-    let places = match env::var_os("PATH") {
-        _ if program.as_bytes().contains(&b'/') => vec![PathBuf::from(program)],
-        Some(directories) => env::split_paths(&directories).map(|one| one.join(program)).collect(),
-        // The system decides where to search.
-        None => return Ok(()),
-    };
+/// The error with which the program would not start.
+pub(crate) fn check(program: &OsStr) -> io::Result<()> {
+    let Some(places) = places_of(program) else { return Ok(()) };
     let mut found = Errno::NOENT;
     for place in &places {
         match access(place, Access::EXEC_OK) {
@@ -33,15 +34,65 @@ pub(crate) fn check(program: &OsStr) -> Result<(), Failure> {
             Err(error) => found = error,
         }
     }
-    Err(cannot_run(program, &found.into()))
+    Err(found.into())
 }
 
-/// The failure of a program that did not start.
-pub(super) fn cannot_run(program: &OsStr, error: &io::Error) -> Failure {
-    let code = match error.kind() {
+/// The failure of a program that did not start. It tells a missing file from one that cannot be
+/// executed, and from a lack of system resources.
+pub(crate) fn cannot_run(program: &OsStr, error: &io::Error) -> Failure {
+    let program = failure::quoted(program.as_bytes());
+    Failure::new(exit_code(error), format!("cannot run {program}: {error}"))
+}
+
+/// Like [`cannot_run`], but advises `-c` if the program is really shell code. The message then has
+/// only the code's first word, since a value or an argument may be a secret.
+pub(crate) fn cannot_run_without_shell(program: &OsStr, error: &io::Error) -> Failure {
+    let Some(first_word) = first_word_of_shell_code(program) else {
+        return cannot_run(program, error);
+    };
+    let first_word = failure::quoted(first_word);
+    Failure::new(exit_code(error), format!("cannot run {first_word}\u{2026}: {error}"))
+        .hint("the command runs without a shell, so use -c, as in KEY -c 'NAME=1 first | second'")
+}
+
+fn exit_code(error: &io::Error) -> u8 {
+    match error.kind() {
         io::ErrorKind::NotFound => exit::NOT_FOUND,
         _ => exit::of_system(error, exit::NOT_EXECUTABLE),
-    };
-    let program = failure::quoted(program.as_bytes());
-    Failure::new(code, format!("cannot run {program}: {error}"))
+    }
+}
+
+/// The first word of an assignment or a command line, without an assigned value. `None` if
+/// `program` names a file, or looks like the name of one.
+fn first_word_of_shell_code(program: &OsStr) -> Option<&[u8]> {
+    let places = places_of(program).unwrap_or_default();
+    if places.iter().any(|place| place.exists()) {
+        return None;
+    }
+    let text = program.as_bytes();
+    let is_operator = |byte: &u8| b"|&;<>".contains(byte);
+    let word = text.split(|byte| byte.is_ascii_whitespace() || is_operator(byte)).next()?;
+    let name = word.split_inclusive(|byte| *byte == b'=').next().unwrap_or_default();
+    if name.ends_with(b"=") && !name.contains(&b'/') {
+        return Some(name);
+    }
+    if text.iter().any(is_operator) {
+        return Some(word);
+    }
+    // A space may also be part of a path, as in `/opt/my app/run`.
+    let is_cut_path = word.contains(&b'/') && !Path::new(OsStr::from_bytes(word)).is_file();
+    if word == text || is_cut_path {
+        return None;
+    }
+    Some(word)
+}
+
+/// The paths at which the system looks for a program; `None` if it has its own list, for lack of
+/// `PATH`.
+fn places_of(program: &OsStr) -> Option<Vec<PathBuf>> {
+    if program.as_bytes().contains(&b'/') {
+        return Some(vec![PathBuf::from(program)]);
+    }
+    let directories = env::var_os("PATH")?;
+    Some(env::split_paths(&directories).map(|directory| directory.join(program)).collect())
 }

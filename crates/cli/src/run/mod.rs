@@ -16,6 +16,7 @@ use std::{
     fmt::Write as _,
     future::pending,
     hash::{BuildHasher as _, Hasher as _, RandomState},
+    io,
     process::Command,
     time::{Duration, Instant},
 };
@@ -34,7 +35,7 @@ use self::{
 };
 use crate::{
     args::{RESERVE, RunArgs, Timing},
-    child::{Child, CommandEnd, Terminal, check_program},
+    child::{Child, CommandEnd, Terminal, program},
     client,
     duration::seconds,
     events::Events,
@@ -91,7 +92,7 @@ fn under_lock(wanted: &RunArgs, record: &mut RunRecord) -> Result<u8, Failure> {
     if wanted.period.is_some() || wanted.candidate.is_some() {
         // It would use up the run of a job that another host can run, or be found out only when the
         // leader fails.
-        check_program(&wanted.program)?;
+        program::check(&wanted.program).map_err(|error| not_started(wanted, &error))?;
     }
     let (client, locks) = connect(wanted)?;
     // Only now, since a signal must end the tool while it waits for a password from a pipe.
@@ -126,6 +127,15 @@ fn under_lock(wanted: &RunArgs, record: &mut RunRecord) -> Result<u8, Failure> {
         *record = RunRecord::new();
         held = acquire(wanted, &client, &locks, delay, &mut events, record)?;
     }
+}
+
+/// The failure of a command that cannot start.
+fn not_started(wanted: &RunArgs, error: &io::Error) -> Failure {
+    // With `-c`, the program is the shell.
+    if wanted.program == wanted.shell {
+        return program::cannot_run(&wanted.program, error);
+    }
+    program::cannot_run_without_shell(&wanted.program, error)
 }
 
 /// Supervises the command, and releases its locks. Returns the command's exit code.
@@ -331,7 +341,7 @@ fn supervise(
     environment::pass_leases(&mut command, &leases, timing.ttl, &deadline);
     // A thread writes the tool's messages, which must precede the command's output.
     flush();
-    let child = Child::start(command, terminal)?;
+    let child = Child::start(command, terminal).map_err(|error| not_started(wanted, &error))?;
     let grace = timing.kill_after;
     let supervisor = Supervisor::new(child, &leases, terminal, &deadline, grace, wanted);
     let ended = supervisor.until_ended(events, outer);

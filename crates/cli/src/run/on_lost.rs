@@ -8,7 +8,7 @@ use tenure::LossReason;
 use super::{environment, under_lock::Grant};
 use crate::{
     args::RunArgs,
-    child::{Child, ChildState, CommandEnd, Terminal},
+    child::{Child, ChildState, CommandEnd, Terminal, program},
     events::{Event, Events},
     messages::print_message,
     system::{Recipients, stop},
@@ -25,7 +25,10 @@ pub(super) fn run(wanted: &RunArgs, grants: &[Grant], reason: &LossReason, event
     let terminal = Terminal::of_this_process();
     let child = match Child::start(command, terminal.as_ref()) {
         Ok(child) => child,
-        Err(failure) => return failure.hint("the command of --on-lost has not run").print(),
+        Err(error) => {
+            let failure = program::cannot_run(&wanted.shell, &error);
+            return failure.hint("the command of --on-lost has not run").print();
+        }
     };
     let hand_over = || terminal.as_ref().is_some_and(|terminal| terminal.hand_over(&child));
     let end = loop {

@@ -4,5 +4,6 @@ mod codes;
 mod command;
 mod flock;
 mod nested;
+mod shell_code;
 mod shortage;
 mod skipped;
