@@ -46,7 +46,7 @@ const OUTAGES = {
   unknown: "无法确认锁会中断多久",
 };
 
-const QUORUM = "改用多数派部署（较慢，且没有等待队列）";
+const OR_A_QUORUM = "也可以改用多数派部署，但它较慢，没有等待队列，也不支持受保护的读取和提交。";
 
 const REPLICAS_COST =
   "等待全部副本会让每次加锁多一次往返；只要有一台服务器宕机，即使完成了故障转移，锁也不可用。";
@@ -174,7 +174,7 @@ const FINDINGS = {
   ],
   persistence: (figures) => [
     "写入不会立即落盘。服务器崩溃重启后可能丢失仍被持有的锁，从而出现第二个持有者。",
-    `${QUORUM}；或者${sync(figures)}。`,
+    `${sync(figures)}。${OR_A_QUORUM}`,
   ],
   not_durable: (figures) => [
     "地址中声明了 durable=yes，但服务器并不会把每次写入立即落盘。",
@@ -183,8 +183,8 @@ const FINDINGS = {
   replica_loss: ({ replicas, acknowledged, uneven }) => [
     `共有 ${replicas} 个副本，加锁时只等待 ${acknowledged} 个确认。` +
       "故障转移可能提升一个还没有这把锁的副本，从而出现第二个持有者。",
-    `让资源校验 fencing token；或${QUORUM}；` +
-      `或${uneven ? EVEN_OUT : `在地址中设置 replicas=${replicas}`}。${REPLICAS_COST}`,
+    `让资源校验 fencing token；或${uneven ? EVEN_OUT : `在地址中设置 replicas=${replicas}`}。` +
+      `${REPLICAS_COST}${OR_A_QUORUM}`,
   ],
   replicas_missing: ({ known_replicas: known, acknowledged, uneven }) => [
     `地址要求 ${acknowledged} 个副本确认，但做出确认的副本不够，因此不授予锁。`,

@@ -1,6 +1,6 @@
 //! Whether a server keeps its keys, and has room for them.
 
-use super::settings::{by_config, check, noted, save, set};
+use super::settings::{OR_A_QUORUM, by_config, check, noted, save, set};
 use crate::doctor::{
     Finding,
     facts::{Config, Persistence, Readings},
@@ -88,8 +88,7 @@ pub(super) fn fence_memory(readings: &Readings) -> Option<Finding> {
 pub(super) fn persistence(readings: &Readings) -> Option<Finding> {
     unsynced(readings, |lack| {
         let meaning = format!("{lack}, so after a crash it may grant a lock that is still held");
-        let remedy =
-            format!("use a quorum, which is slower and has no queue; or {}", sync(readings));
+        let remedy = format!("{}. {OR_A_QUORUM}", sync(readings));
         Finding::warning("persistence", meaning, remedy)
     })
 }

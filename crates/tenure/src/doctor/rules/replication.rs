@@ -1,6 +1,6 @@
 //! Whether a primary's replicas have its locks.
 
-use super::settings;
+use super::settings::{self, OR_A_QUORUM};
 use crate::{
     doctor::{
         Finding, Setup,
@@ -71,8 +71,7 @@ pub(super) fn loss(server: &ServerFacts, readings: &Readings, facts: &Facts) -> 
             format!("put `replicas={replicas}` into the address")
         };
         let remedy = format!(
-            "let the resource check fencing tokens; or use a quorum, which is slower and has no \
-             queue; or {wait_for_all}. {COST}"
+            "let the resource check fencing tokens; or {wait_for_all}. {COST}. {OR_A_QUORUM}"
         );
         let mut finding = Finding::warning("replica_loss", meaning, remedy);
         if is_uneven {

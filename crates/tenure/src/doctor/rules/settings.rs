@@ -51,3 +51,7 @@ pub(super) fn noted(readings: &Readings, finding: Finding) -> Finding {
         Config::Missing => finding.text("config", "missing"),
     }
 }
+
+/// The advice that follows a change of settings. The manual, too, begins with the simpler setup.
+pub(super) const OR_A_QUORUM: &str =
+    "Or use a quorum, which is slower, has no queue, and refuses guarded reads and commits";

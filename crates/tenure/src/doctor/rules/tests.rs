@@ -122,3 +122,12 @@ fn a_replica_may_differ_from_its_primary_by_what_a_lease_allows_for() {
         assert_eq!(ids(&report.findings), expected, "{ms}");
     }
 }
+
+#[test]
+fn a_quorum_is_advised_last_as_in_the_manual() {
+    let unsynced =
+        report(Setup::Server, Readings { persistence: Ok(Persistence::NoLog), ..sound() });
+    let remedy = &unsynced.findings[0].remedy;
+    assert!(remedy.starts_with("run `CONFIG SET appendonly yes`"), "{remedy}");
+    assert!(remedy.contains("milliseconds. Or use a quorum, "), "{remedy}");
+}

@@ -62,6 +62,8 @@ fn a_disconnected_replica_counts_as_long_as_the_sentinels_know_it() {
     let report = with_long_ttl(&one);
     assert_eq!(ids(&report.findings), ["replica_loss", "replica_link"], "{report}");
     assert_eq!(number(&report.findings[0], "replicas"), 2);
+    let (before_quorum, _) = report.findings[0].remedy.split_once("use a quorum").unwrap();
+    assert!(before_quorum.contains("`replicas=2`"), "{report}");
     assert_eq!(report.findings[1].server, Some(name(far)));
     let report = with_long_ttl(&(group.url() + "&replicas=2"));
     assert_eq!(ids(&report.findings), ["replicas_missing", "replica_link"], "{report}");
