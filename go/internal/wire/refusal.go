@@ -95,7 +95,11 @@ func LacksScript(err error) bool { return redis.HasErrorPrefix(err, "NOSCRIPT") 
 
 // LacksEvalsha reports whether the server or the user's ACL allows only the texts of scripts.
 func LacksEvalsha(err error) bool {
-	return IsRefusal(err) && strings.Contains(err.Error(), "'evalsha'")
+	if !IsRefusal(err) {
+		return false
+	}
+	// Redis 6 puts an unknown command in backticks.
+	return strings.Contains(err.Error(), "'evalsha'") || strings.Contains(err.Error(), "`evalsha`")
 }
 
 // WithoutArguments shortens the error of a server that lacks a command. It quotes the arguments, such as
