@@ -41,7 +41,8 @@ const (
 )
 
 func (f *Failure) Error() string {
-	return f.address + " " + f.what + " (" + withoutArguments(f.cause.Error()) + "); " + f.advice
+	cause := withoutArguments(wire.WithoutFullStop(f.cause).Error())
+	return f.address + " " + f.what + " (" + cause + "); " + f.advice
 }
 
 // Unwrap hides the timeout of a provider, which callers would take for the silence of the server.

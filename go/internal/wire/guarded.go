@@ -134,20 +134,22 @@ func wordAt(words []any, i int) (word string, isText bool) {
 
 // ReadGuardedError recognizes a [Rejection], a [MissingGrant] and [Migrating], after which nothing has run.
 func ReadGuardedError(err error) error {
+	err = WithoutFullStop(err)
 	// A hook of the user's client may have wrapped it.
 	var refusal redis.Error
 	if !errors.As(err, &refusal) {
 		return err
 	}
 	if advice := adviceAboutScripts(refusal); advice != "" || redis.HasErrorPrefix(refusal, "unknown command") {
-		return Rejection(fmt.Sprintf("nothing was changed: %v; %s", refusal, cmp.Or(advice, "the server must run Lua scripts")))
+		advice = cmp.Or(advice, "the server must run Lua scripts")
+		return Rejection(fmt.Sprintf("nothing was changed: %v; %s", WithoutFullStop(refusal), advice))
 	}
 	code, words, _ := strings.Cut(strings.TrimPrefix(refusal.Error(), "ERR "), " ")
 	switch code {
 	case "NOTHELD":
 		return MissingGrant{KnowsLock: true}
 	case "TRYAGAIN", "ASK":
-		return Migrating(refusal.Error())
+		return Migrating(WithoutFullStop(refusal).Error())
 	case "NOLOCK":
 		return MissingGrant{}
 	case "NOTALLOWED":
@@ -155,6 +157,9 @@ func ReadGuardedError(err error) error {
 	case "CROSSSLOT":
 		return Rejection(fmt.Sprintf("nothing was changed: %v; %s", err, HashTagAdvice))
 	case "NOPERM":
+		if deniesKey(refusal) {
+			err = fmt.Errorf("%w; %s", err, prefixAdvice)
+		}
 		return Rejection(fmt.Sprintf("nothing was changed: %v; the user's ACL must allow EVAL, the "+
 			"commands, their keys, the lock's key and the keys beside it", err))
 	default:

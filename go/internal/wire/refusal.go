@@ -2,6 +2,7 @@ package wire
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/redis/go-redis/v9"
@@ -48,13 +49,44 @@ func IsPermanent(err error) bool {
 	return IsMisconfigured(err) || adviceAboutScripts(err) != ""
 }
 
-// Explained adds advice to a refusal of scripts whose own words do not help.
+// Explained returns an error as a clause, with advice if it is a refusal whose own words do not help.
 func Explained(err error) error {
+	err = WithoutFullStop(err)
 	if advice := adviceAboutScripts(err); advice != "" {
-		return Refusal(err.Error() + "; " + advice)
+		return fmt.Errorf("%w; %s", err, advice)
+	}
+	if deniesKey(err) {
+		return fmt.Errorf("%w; %s; docs/acl.md lists the keys that a lock needs", err, prefixAdvice)
 	}
 	return err
 }
+
+// prefixAdvice names the usual reason why an ACL denies a key.
+const prefixAdvice = "a key's prefix may be missing"
+
+// deniesKey reports whether the user's ACL denies a key, and not a command or a channel.
+func deniesKey(err error) bool {
+	if !redis.HasErrorPrefix(err, "NOPERM") {
+		return false
+	}
+	words := err.Error()
+	return strings.Contains(words, "one of the keys") || strings.Contains(words, "access a key") || strings.Contains(words, "' key")
+}
+
+// WithoutFullStop wraps an error whose text ends with a full stop, so that a message can go on after it.
+func WithoutFullStop(err error) error {
+	if strings.HasSuffix(err.Error(), ".") {
+		return clause{err}
+	}
+	return err
+}
+
+// clause is an error that is shown without its final full stop.
+type clause struct{ sentence error }
+
+func (c clause) Error() string { return strings.TrimRight(c.sentence.Error(), ".") }
+
+func (c clause) Unwrap() error { return c.sentence }
 
 func adviceAboutScripts(err error) string {
 	if !IsRefusal(err) {
