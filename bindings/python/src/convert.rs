@@ -1,15 +1,15 @@
 //! Turns failures into Python's exceptions.
+//!
+//! Each interpreter of a process has its own exception classes, and mod_wsgi runs applications in
+//! sub-interpreters. So no static may cache a class, as `import_exception!` does. The exceptions are
+//! also created at once, since PyO3 may finish a lazy one in the main interpreter.
 
-use pyo3::{import_exception, prelude::*};
+use pyo3::{exceptions::PyRuntimeError, ffi, prelude::*, types::PyDict};
 use tenure::error::ErrorKind;
 use tenure_bridge::Failure;
 
-import_exception!(tenure._errors, Busy);
-import_exception!(tenure._errors, Closed);
-import_exception!(tenure._errors, Invalid);
-import_exception!(tenure._errors, Lost);
-import_exception!(tenure._errors, Refused);
-import_exception!(tenure._errors, Unavailable);
+/// The module with the exception classes, and their key in the state of an interpreter.
+const ERRORS: &str = "tenure._errors";
 
 pub(crate) type Result<T> = std::result::Result<T, Raised>;
 
@@ -29,21 +29,52 @@ impl From<PyErr> for Raised {
 }
 
 impl From<Failure> for Raised {
-    fn from(Failure { kind, message, reason, is_refusal, busy }: Failure) -> Self {
-        Self(match kind {
-            ErrorKind::Busy => Python::attach(|py| {
-                let error = Busy::new_err(message);
-                let (key, holder) = busy.unzip();
-                let value = error.value(py);
-                let named =
-                    value.setattr("key", key).and_then(|()| value.setattr("holder", holder));
-                named.err().unwrap_or(error)
-            }),
-            ErrorKind::Unavailable => Unavailable::new_err(message),
-            ErrorKind::Lost if is_refusal => Refused::new_err((message, reason.unwrap_or("gone"))),
-            ErrorKind::Lost => Lost::new_err((message, reason.unwrap_or("gone"))),
-            ErrorKind::Invalid => Invalid::new_err(message),
-            ErrorKind::Closed => Closed::new_err(message),
+    fn from(failure: Failure) -> Self {
+        Python::attach(|py| match exception(py, failure) {
+            Ok(exception) => Self(PyErr::from_value(exception)),
+            Err(error) => Self(error),
         })
     }
+}
+
+/// Stores the exception classes in the current interpreter. A finalizer may still need them late in
+/// the exit, when imports fail and modules have been emptied.
+pub(crate) fn store_classes(py: Python<'_>) -> PyResult<()> {
+    let classes = py.import(ERRORS)?.dict().copy()?;
+    interpreter_state(py)?.set_item(ERRORS, classes)
+}
+
+fn exception(py: Python<'_>, failure: Failure) -> PyResult<Bound<'_, PyAny>> {
+    let Failure { kind, message, reason, is_refusal, busy } = failure;
+    let classes = interpreter_state(py)?.as_any().get_item(ERRORS)?;
+    let reason = reason.unwrap_or("gone");
+    match kind {
+        ErrorKind::Busy => {
+            let exception = classes.get_item("Busy")?.call1((message,))?;
+            let (key, holder) = busy.unzip();
+            exception.setattr("key", key)?;
+            exception.setattr("holder", holder)?;
+            Ok(exception)
+        }
+        ErrorKind::Unavailable => classes.get_item("Unavailable")?.call1((message,)),
+        ErrorKind::Lost if is_refusal => classes.get_item("Refused")?.call1((message, reason)),
+        ErrorKind::Lost => classes.get_item("Lost")?.call1((message, reason)),
+        ErrorKind::Invalid => classes.get_item("Invalid")?.call1((message,)),
+        ErrorKind::Closed => classes.get_item("Closed")?.call1((message,)),
+    }
+}
+
+/// The dictionary that the current interpreter keeps for extension modules. It outlives all modules.
+#[expect(unsafe_code, reason = "PyO3 has no state for each interpreter")]
+fn interpreter_state(py: Python<'_>) -> PyResult<Bound<'_, PyDict>> {
+    // SAFETY: `py` proves that this thread is attached to an interpreter. The pointer is a borrowed
+    // reference, or null.
+    let state = unsafe {
+        let pointer = ffi::PyInterpreterState_GetDict(ffi::PyInterpreterState_Get());
+        Bound::from_borrowed_ptr_or_opt(py, pointer)
+    };
+    let Some(state) = state else {
+        return Err(PyRuntimeError::new_err("this interpreter keeps no state for extensions"));
+    };
+    Ok(state.cast_into()?)
 }

@@ -27,6 +27,7 @@ use crate::{host::HOST, results::Plain};
 // The GIL keeps a thread from forking while another one has locked a mutex of this module.
 #[pymodule(gil_used = true)]
 fn _native(module: &Bound<'_, PyModule>) -> PyResult<()> {
+    convert::store_classes(module.py())?;
     module.add_class::<block::AsyncBlock>()?;
     module.add_class::<block::Block>()?;
     module.add_class::<block::Exit>()?;
