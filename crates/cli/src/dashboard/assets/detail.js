@@ -7,6 +7,7 @@ import {
   badge,
   count,
   duration,
+  errorMessage,
   holder,
   isHeld,
   kind,
@@ -73,7 +74,7 @@ function present(lock) {
       badge(lock.state, texts.states[lock.state]),
       texts.stateMeanings[lock.state],
     ),
-    lock.reason !== null && html("p", { id: "reason" }, name(lock.reason)),
+    lock.reason !== null && html("p", { id: "reason" }, errorMessage(lock.reason)),
     facts([
       [texts.holder, holder(lock, lock.kind)],
       [texts.columns.held, lock.held_ms !== null && duration(lock.held_ms)],

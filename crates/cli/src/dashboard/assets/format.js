@@ -60,11 +60,37 @@ export function mebibytes(bytes) {
  * @param {string} text
  */
 export function name(text) {
-  const visible = text.replace(
+  const visible = escaped(text);
+  return html("bdi", { class: "name", title: visible }, visible);
+}
+
+/**
+ * An error message. It may quote others, so it is isolated and escaped like a name.
+ * @param {string} text
+ */
+export function errorMessage(text) {
+  return html("bdi", { class: "name" }, ...withCode(escaped(text)));
+}
+
+/**
+ * The parts of a message, with a `code` element for each span in backticks. Text in double quotes
+ * is a key or a value, and keeps its backticks.
+ * @param {string} text
+ */
+export function withCode(text) {
+  const parts = text.match(/"(?:[^"\\]|\\.)*"|`[^`]+`|[^"`]+|["`]/g) ?? [];
+  return parts.map((part) => (/^`.+`$/.test(part) ? html("code", {}, part.slice(1, -1)) : part));
+}
+
+/**
+ * The text with an escape sequence for each invisible character.
+ * @param {string} text
+ */
+function escaped(text) {
+  return text.replace(
     /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu,
     (hidden) => `\\u{${hidden.codePointAt(0)?.toString(16)}}`,
   );
-  return html("bdi", { class: "name", title: visible }, visible);
 }
 
 /**

@@ -1,7 +1,7 @@
 // How a job's last run ended, whether a run is missed, and when the next one is due.
 
 import { facts, html } from "./dom.js";
-import { NONE, badge, duration, name } from "./format.js";
+import { NONE, badge, duration, errorMessage, name } from "./format.js";
 import { texts } from "./preferences.js";
 
 /** @import { Job, Lock, Run, Schedule } from "./api.js" */
@@ -65,7 +65,7 @@ export function lastRunFacts(lock) {
 export function scheduleFacts(lock) {
   const { job, schedule, schedule_error: error } = lock;
   if (schedule === undefined) {
-    return error === undefined ? [] : [html("p", {}, name(error))];
+    return error === undefined ? [] : [html("p", {}, errorMessage(error))];
   }
   return [
     facts([

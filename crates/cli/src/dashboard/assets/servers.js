@@ -1,7 +1,7 @@
 // The servers, with what `tenure doctor` finds.
 
 import { facts, html } from "./dom.js";
-import { NONE, badge, count, duration, mebibytes, name } from "./format.js";
+import { NONE, badge, count, duration, errorMessage, mebibytes, name, withCode } from "./format.js";
 import { texts } from "./preferences.js";
 
 /** @import { Finding, Report, Server, Servers } from "./api.js" */
@@ -9,7 +9,7 @@ import { texts } from "./preferences.js";
 /** @param {Servers} answer */
 export function servers({ doctor: report, doctor_age_ms: ageMs, doctor_error: error }) {
   if (report === null) {
-    const words = error === null ? [texts.examining] : [texts.notExamined, name(error)];
+    const words = error === null ? [texts.examining] : [texts.notExamined, errorMessage(error)];
     return html("p", { class: "empty" }, ...words);
   }
   const findings = [...report.findings, ...report.unknowns];
@@ -53,8 +53,8 @@ function finding(found) {
       "div",
       {},
       html("p", { class: "note" }, name(found.id), found.node !== null && name(found.node)),
-      html("p", { class: "sentence" }, meaning),
-      html("p", {}, html("b", {}, texts.remedy), remedy),
+      html("p", { class: "sentence" }, ...withCode(meaning)),
+      html("p", {}, html("b", {}, texts.remedy), ...withCode(remedy)),
     ),
   );
 }

@@ -1,7 +1,7 @@
 // The head of the page, and whether what it shows is current.
 
 import { html } from "./dom.js";
-import { badge, count, duration, name } from "./format.js";
+import { badge, count, duration, errorMessage, name } from "./format.js";
 import { isDark, texts } from "./preferences.js";
 import { link, tableOf } from "./route.js";
 
@@ -116,7 +116,7 @@ export function outage(route, knowledge) {
         {},
         html("a", { href: link(route, entrance(route, "servers")) }, texts.seeFindings),
       ),
-    reason ? html("p", {}, name(reason)) : null,
+    reason ? html("p", {}, errorMessage(reason)) : null,
     html(
       "p",
       { class: "note" },

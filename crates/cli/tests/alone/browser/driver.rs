@@ -69,10 +69,10 @@ impl Browser {
         self.post("/refresh", &json!({}));
     }
 
-    /// Makes the page as narrow as on a phone, which a window cannot be.
-    pub(super) fn become_a_phone(&self) {
+    /// Sets the page's width in pixels. Unlike a window, the page can be as narrow as a phone.
+    pub(super) fn set_width(&self, width: u32) {
         let screen =
-            json!({ "width": 360, "height": 740, "deviceScaleFactor": 1, "mobile": false });
+            json!({ "width": width, "height": 740, "deviceScaleFactor": 1, "mobile": false });
         let command = json!({ "cmd": "Emulation.setDeviceMetricsOverride", "params": screen });
         self.post("/goog/cdp/execute", &command);
     }

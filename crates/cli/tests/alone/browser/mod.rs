@@ -109,14 +109,90 @@ fn read_the_findings_in_both_languages(browser: &Browser) {
     browser.click("#to-servers");
     browser.mentions("#findings li", "appendfsync always");
     browser.mentions("#nodes td", "Redis");
+    browser.mentions("#findings li", "What to do: run CONFIG SET appendonly yes, ");
+    browser.mentions("#findings code", "CONFIG SET appendonly yes");
+    assert_no_backticks(browser);
+    assert_labels_are_apart_from_values(browser);
     browser.click("#language");
     browser.mentions("#findings li", "写入不会立即落盘");
+    browser.mentions("#findings li", "建议：执行 CONFIG SET appendonly yes");
+    assert_labels_are_apart_from_values(browser);
     browser.reload();
     browser.shows("#verdict h2", &["当前部署存在风险"]);
     assert_eq!(browser.evaluate("document.documentElement.lang"), "zh-CN");
     assert_eq!(background(), chosen);
     browser.click("#language");
     browser.shows("#to-locks", &["Locks"]);
+}
+
+#[track_caller]
+fn assert_no_backticks(browser: &Browser) {
+    let page = browser.texts("main").concat();
+    assert!(!page.contains('`'), "{page}");
+}
+
+/// Measures the page Servers in its own font, and in one that is wider than any system's.
+#[track_caller]
+fn assert_labels_are_apart_from_values(browser: &Browser) {
+    const SMALLEST_GAP: &str = "Math.min(
+        ...[...document.querySelectorAll('#verdict dt, #findings .badge')].map((label) => {
+            const text = document.createRange();
+            text.selectNodeContents(label);
+            const value = label.nextElementSibling.getBoundingClientRect();
+            return value.left - text.getBoundingClientRect().right;
+        }))";
+    for spacing in ["8px", ""] {
+        browser.evaluate(&format!("document.body.style.letterSpacing = '{spacing}'"));
+        let gap = browser.evaluate(SMALLEST_GAP).as_f64().unwrap();
+        assert!(gap >= 12.0, "{gap} px, with a letter spacing of {spacing:?}");
+    }
+}
+
+#[test]
+#[ignore = "needs Chromium and ChromeDriver"]
+fn an_error_shows_its_commands_as_code_in_both_languages() {
+    let _alone = alone();
+    let server = Server::builder(ServerKind::Redis70).tcp().start();
+    // The error about the wrong scheme quotes the right address.
+    let dashboard = Dashboard::with(&server.url().replace("redis://", "redis-cluster://"), &[]);
+    let browser = Browser::start();
+    browser.open(&format!("{}#view=servers", dashboard.url));
+    for heading in ["Locks", "锁"] {
+        browser.shows("#to-locks", &[heading]);
+        browser.shows("#outage code", &[&server.url()]);
+        browser.mentions("#findings code", &server.url());
+        assert_no_backticks(&browser);
+        browser.click("#language");
+    }
+    let message = json!("the key \"a`b`\" needs `<b>`, not `");
+    let markup =
+        format!("import('./format.js').then((it) => it.errorMessage({message}).innerHTML)");
+    assert_eq!(browser.evaluate(&markup), "the key \"a`b`\" needs <code>&lt;b&gt;</code>, not `");
+}
+
+#[test]
+#[ignore = "needs Chromium and ChromeDriver"]
+fn the_list_shows_how_long_a_lock_is_held_at_every_width() {
+    const HELD: &str = "document.querySelector('#locks td[data-column=held]')";
+    let _alone = alone();
+    let server = Server::start(ServerKind::Redis70);
+    acquire(&server, "invoice", "web-2", "10m");
+    let dashboard = Dashboard::start(&server);
+    let browser = Browser::start();
+    browser.open(&dashboard.url);
+    browser.shows(KEYS, &["invoice"]);
+    browser.mentions("#locks td[data-column=held]", "s");
+    for width in [1280, 1024, 820, 360] {
+        browser.set_width(width);
+        let place = format!("{HELD}.getBoundingClientRect()");
+        let is_whole = format!("{place}.width > 0 && {place}.right <= innerWidth");
+        assert_eq!(browser.evaluate(&is_whole), true, "at {width} px");
+    }
+    let label = format!("getComputedStyle({HELD}, '::before').content");
+    assert_eq!(browser.evaluate(&label), "\"Held for\"");
+    browser.click("#language");
+    browser.shows("#to-locks", &["锁"]);
+    assert_eq!(browser.evaluate(&label), "\"已持有\"");
 }
 
 #[test]
@@ -177,7 +253,7 @@ fn a_phone_shows_the_deployment_its_jobs_and_what_a_dead_shard_leaves() {
     Tenure::to("acquire").url(&cluster.url()).args(["--ttl", "10m", "{b}:stock"]).run().code(0);
     let dashboard = Dashboard::with(&cluster.url(), &["--name", "prod-eu"]);
     let browser = Browser::start();
-    browser.become_a_phone();
+    browser.set_width(360);
     browser.open(&dashboard.url);
     browser.shows(KEYS, &[FAILED, "{b}:report", "{b}:stock", "{c}:cleanup"]);
     browser.shows("#deployment", &["prod-eu"]);
