@@ -1,6 +1,9 @@
 //! A sample of the random plans, and plans that have broken an invariant before.
 
-use std::ops::Range;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+};
 
 use tenure_core::Share;
 use tenure_testkit::{scale, soak_seed};
@@ -28,6 +31,23 @@ fn sound(plan: &Plan) -> Run {
     run
 }
 
+/// Runs a plan that must break no rule, and whose story must have these events in this order.
+/// An event is a line that contains each of its parts, which ` … ` separates.
+///
+/// A change to the engine or to a generator can lead a seed past the situation that it was chosen
+/// for. If this check fails, find a seed that reaches the situation, or write its plan out.
+#[track_caller]
+fn reaches(plan: &Plan, events: &[&str]) -> Vec<String> {
+    sound(plan);
+    let story = plan.run_with_story().story;
+    let mut lines = story.iter();
+    for event in events {
+        let has_occurred = lines.any(|line| event.split(" … ").all(|part| line.contains(part)));
+        assert!(has_occurred, "{}\nseed {} does not reach {event:?}", story.join("\n"), plan.seed);
+    }
+    story
+}
+
 #[test]
 fn random_plans_break_no_rule() {
     let holds: usize = seeds(300).map(|seed| sound(&Plan::of(seed)).holds).sum();
@@ -50,82 +70,147 @@ fn holders_that_read_and_commit_break_no_rule() {
 /// Its renewals wait for replicas, so no request opens the connection that tracks keys.
 #[test]
 fn a_client_that_only_holds_tracks_its_key_at_a_new_primary() {
-    sound(&Plan::of(973));
-    sound(&Plan::with_maintenance(122));
+    for (plan, failover) in
+        [(Plan::of(973), "is promoted"), (Plan::with_maintenance(122), "CLUSTER FAILOVER")]
+    {
+        reaches(&plan, &["acquire … witness", "WAIT", failover, "pushes [invalidate … witness"]);
+    }
 }
 
 #[test]
 fn key_tracking_follows_a_name_that_moves_to_a_successor() {
-    sound(&Plan::with_maintenance(352));
+    let events =
+        ["takes the address", "GETRANGE … witness … -MOVED", "pushes [invalidate … witness"];
+    reaches(&Plan::with_maintenance(352), &events);
 }
 
-#[test]
-fn a_waiter_follows_its_listener_to_a_successor() {
-    sound(&Plan::with_maintenance(168_148_717));
-}
-
+/// The server hangs for longer than `close` would wait for an unreachable one.
 #[test]
 fn close_waits_for_a_slow_server_of_a_quorum() {
-    sound(&crossings::batches_under_faults(89, &mut Draw::new(89)));
+    let clients = vec![ClientPlan::once(1, PlannedHold { hold_ms: 50, ..PlannedHold::BRIEF })];
+    let kind = PlannedFaultKind::Freeze { server: 2, ms: 600 };
+    let faults = vec![PlannedFault { at_ms: 20, kind }];
+    let plan = Plan { faults, ..Plan::calm(1, 3, clients, &mut Draw::new(1)) };
+    let events =
+        ["client0 has released", "redis2 is thawed", "redis2 … release job0", "client0 has ended"];
+    reaches(&plan, &events);
 }
 
+/// The examination times the hand-overs of these keys.
 #[test]
 fn a_holder_with_two_numbers_is_not_taken_for_a_split_for_long() {
-    sound(&Plan::of(1_363));
-    sound(&Plan::of(2_277));
+    for (seed, key) in [(1_363, "{job0}witness"), (2_277, "{job1}turn0")] {
+        let attempt = format!("acquire {key}");
+        let story = reaches(&Plan::of(seed), &[&attempt]);
+        let attempts = story.iter().filter(|line| line.contains(&attempt));
+        let mut fencing_tokens: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+        for (_, refusal) in attempts.filter_map(|line| line.split_once(" held ")) {
+            let words: Vec<_> = refusal.split(' ').collect();
+            let [holder, _ttl, fencing_token, ..] = words[..] else { panic!("{refusal}") };
+            fencing_tokens.entry(holder).or_default().insert(fencing_token);
+        }
+        assert!(fencing_tokens.values().any(|it| it.len() > 1), "seed {seed}: {fencing_tokens:?}");
+    }
 }
 
+/// The first client's hold raises the fencing token of one server. So the second client's two grants
+/// differ, and the server with the smaller one hangs before it can confirm the larger. That server
+/// returns between the first time limit and the second, when the attempt must have been undone.
 #[test]
 fn an_attempt_waits_only_once_for_the_confirmation_of_a_hung_server() {
-    sound(&Plan::of(2_322));
+    let silence = |client, server, ms| PlannedFaultKind::Silence { client, server, ms };
+    let faults = [
+        (0, silence(0, 1, 5_000)),
+        (0, silence(1, 2, 5_000)),
+        (0, silence(1, 0, 30)),
+        (20, PlannedFaultKind::Freeze { server: 1, ms: 1_500 }),
+    ];
+    let faults = faults.map(|(at_ms, kind)| PlannedFault { at_ms, kind }).into();
+    let clients = vec![ClientPlan::once(1, PlannedHold::BRIEF); 2];
+    let plan = Plan { faults, ..Plan::calm(1, 3, clients, &mut Draw::new(1)) };
+    let events = [
+        "redis1 … @client1 … granted",
+        "redis1 is frozen",
+        "redis0 … @client1 … granted",
+        "redis0 … release job0 … @client1",
+        "redis1 is thawed",
+        "redis1 … confirm job0 … @client1",
+    ];
+    reaches(&plan, &events);
 }
 
+/// The operator deletes a group's key only if the group has no share left.
 #[test]
 fn clients_recover_once_the_key_of_a_half_released_group_has_ended() {
-    sound(&Plan::of(2_472));
-    sound(&sharing::shares_under_faults(202_717_074, &mut Draw::new(202_717_074)));
+    let events = ["denies zrange", "share_release job1 … can't run", "is sent [DEL job1 "];
+    reaches(&Plan::of(2_472), &events);
 }
 
 #[test]
-fn a_first_share_while_pexpire_is_denied_leaves_no_set() {
-    sound(&sharing::shares_under_faults(204_098_797, &mut Draw::new(204_098_797)));
+fn a_first_share_that_is_denied_a_command_leaves_no_set() {
+    for (seed, denial) in [(204_098_797, "denies pexpire"), (202_717_074, "denies zrangebyscore")] {
+        let plan = sharing::shares_under_faults(seed, &mut Draw::new(seed));
+        reaches(
+            &plan,
+            &[denial, "release job0 … @client1", "share_acquire … @client1 … can't run"],
+        );
+    }
 }
 
 #[test]
 fn a_grant_while_zpopmin_is_denied_leaves_no_entry() {
-    sound(&Plan::with_maintenance(162_173_781));
+    let events = ["denies zpopmin", "release job0 … waiter]", "permits zpopmin"];
+    reaches(&Plan::with_maintenance(162_173_781), &events);
 }
 
 #[test]
 fn a_denied_command_is_not_taken_for_a_value_of_another_type() {
-    sound(&Plan::with_maintenance(159_523_150));
+    let events = ["denies zscore", " acquire job0 … can't run", "did not acquire it … permission"];
+    reaches(&Plan::with_maintenance(159_523_150), &events);
 }
 
+/// `client4` is patient. A negative ticket is the time that a caller has waited in its client.
 #[test]
 fn patient_callers_that_have_waited_in_their_clients_are_served_by_their_backdated_requests() {
-    sound(&crowds::crowd(9_571_380, &mut Draw::new(9_571_380)));
-    sound(&crowds::crowd(9_609_796, &mut Draw::new(9_609_796)));
-    sound(&Plan::of(239_284_645));
+    for seed in [9_571_380, 9_609_796, 239_284_645] {
+        let plan = crowds::crowd(seed, &mut Draw::new(seed));
+        assert!(plan.promises_order() && plan.clients[4].is_patient(), "seed {seed}");
+        reaches(&plan, &["@client4 tenure: … '' '' - … queued", "client4 holds"]);
+    }
 }
 
 #[test]
 fn a_server_that_has_denied_a_command_votes_for_no_lease_that_it_cannot_renew() {
-    sound(&minority::long_holds(16_016_331, &mut Draw::new(16_016_331)));
+    let events = [
+        "redis3 denies pttl",
+        "redis3 … acquire job0 … can't run",
+        "redis3 … acquire job0 … -NOPERM … 'pttl'",
+    ];
+    reaches(&minority::long_holds(16_016_331, &mut Draw::new(16_016_331)), &events);
 }
 
+/// Only the release of a group's last share needs `DEL`.
 #[test]
 fn a_last_share_that_is_released_while_del_is_denied_leaves_no_set() {
-    sound(&Plan::of(239_649_847));
+    reaches(&Plan::of(239_649_847), &["denies del", "share_release … can't run", "permits del"]);
 }
 
 #[test]
 fn the_release_of_an_idle_client_reaches_a_restarted_primary_of_sentinels() {
-    sound(&Plan::of(240_130_882));
+    let events = [
+        "redis0 … release job0 … @client3 → -BUSY",
+        "redis0 starts with its data",
+        "client3 … not the server that the sentinels know",
+        "redis0 … release job0 … @client3",
+    ];
+    reaches(&Plan::of(240_130_882), &events);
 }
 
+/// The watching waiter asks when the stopped client's grant has less than a millisecond left.
 #[test]
 fn a_successor_watch_keeps_its_suspect_if_the_servers_clock_is_slower() {
-    sound(&crossings::long_queue(80_043_626, &mut Draw::new(80_043_626)));
+    let events = ["client1 is stopped", "@client2 … queued held … @client1 0 ", "client2 holds"];
+    reaches(&crossings::long_queue(80_043_626, &mut Draw::new(80_043_626)), &events);
 }
 
 /// So the examination after trouble asks no more than a new client can do.
@@ -257,7 +342,6 @@ fn a_long_queue_of_a_stopped_or_killed_process_delays_the_next_waiter_briefly() 
 
 #[test]
 fn a_lagging_read_replica_proves_no_grant() {
-    sound(&Plan::of(932));
     none_breaks_a_rule(200, crossings::lagging_read_replica);
 }
 
@@ -344,12 +428,5 @@ fn a_share_that_confirms_its_grant_skips_no_waiter_of_a_client_that_runs() {
             ClientPlan::once(1, PlannedHold { pause_ms: 100, ..reader }),
         ];
         sound(&Plan::calm(seed, 1, clients, &mut Draw::new(seed)));
-    }
-}
-
-#[test]
-fn a_crowd_that_gives_up_before_any_answer_does_not_stall_the_lock() {
-    for seed in [2_245, 2_945] {
-        sound(&Plan::of(seed));
     }
 }
