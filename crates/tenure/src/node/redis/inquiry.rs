@@ -271,8 +271,9 @@ impl Inquiry {
         }
         let timers = Rc::clone(&self.context.timers);
         let exchange = async {
-            let sent = poll_fn(|cx| self.socket.poll_send(cx, &mut out)).await;
-            sent.map_err(|error| self.disconnected(error))?;
+            // A server that has closed the connection may have sent the reason, so read after a
+            // failed write too. Without a reason, the read finds the end of the connection.
+            drop(poll_fn(|cx| self.socket.poll_send(cx, &mut out)).await);
             let mut answers = Vec::with_capacity(count);
             while answers.len() < count {
                 match self.receive().await? {

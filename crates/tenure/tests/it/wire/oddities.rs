@@ -18,7 +18,7 @@ use tenure::{
 };
 use tenure_testkit::{
     Authority, FakeAnswer, FakeServer, Refusal, RefusingProxy, Relay, SentinelGroup, Server,
-    ServerEndpoint, eventually, unique_key,
+    ServerEndpoint, ServerKind, eventually, unique_key,
 };
 
 use self::Expected::{Fails, Passes, Works};
@@ -134,6 +134,22 @@ fn each_oddity_through_each_kind_of_connection() {
         failed.extend(oddity.failed_cells(&healthy));
     }
     assert!(failed.is_empty(), "{failed:#?}");
+}
+
+/// Unlike at a port, the first write fails if the server has already closed the connection. Only
+/// locks and lists are checked: the directory has no sockets, and data logs in as a list does.
+#[test]
+fn the_client_limit_is_named_at_a_unix_socket() {
+    let full = Server::start(ServerKind::Redis70);
+    let mut only_client = full.raw();
+    assert!(only_client.cmd(&["CONFIG", "SET", "maxclients", "1"]).is_ok());
+    for call in [lock, list] {
+        // Either side may be faster.
+        for _ in 0..20 {
+            let error = call(&full.url()).unwrap_err();
+            assert_eq!(error.kind, Kind::TooManyClients, "{}", error.text);
+        }
+    }
 }
 
 const HELLO: &[&str] = &["HELLO"];
