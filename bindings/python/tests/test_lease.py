@@ -108,3 +108,8 @@ def test_a_token_releases_only_its_own_lease(client, rival, server, key):
     assert server.is_clean(key)
     with rival.lock(key).acquire(), pytest.raises(tenure.Lost):
         lock.release(token)
+
+
+def test_a_loss_by_max_hold_names_the_limit(connect):
+    guard = connect("memory://").lock("k", max_hold=0.06).acquire()
+    assert "max_hold of 60ms" in str(guard.lost())

@@ -1,6 +1,7 @@
 """A server that is gone is never mistaken for a busy lock."""
 
 import contextlib
+import logging
 import socket
 
 import pytest
@@ -49,6 +50,37 @@ def test_a_wait_without_a_limit_outlasts_an_outage(proxy, connect, rival, server
     proxy.come_back()
     with waiter.result() as guard:
         assert server.get(key) == guard.token
+
+
+def levels_of(caplog, event, key):
+    """The level of each event of this name about this key."""
+    records = [one for one in caplog.records if getattr(one, "tenure_key", None) == key]
+    return [one.levelname for one in records if one.tenure_event == event]
+
+
+def test_a_waiter_warns_once_of_each_outage(proxy, connect, rival, server, key, caplog):
+    def levels():
+        return levels_of(caplog, "a server could not determine whether the lock is free", key)
+
+    def refusals():
+        return len(levels_of(caplog, "held by another client", key))
+
+    def interrupt():
+        caplog.clear()
+        proxy.vanish()
+        until(lambda: len(levels()) >= 4)
+        earlier_refusals = refusals()
+        proxy.come_back()
+        until(lambda: refusals() > earlier_refusals)
+
+    caplog.set_level(logging.DEBUG, "tenure")
+    with rival.lock(key).acquire():
+        waiter = in_thread(connect(proxy.url).lock(key).acquire)
+        until(refusals)
+        for _ in range(2):
+            interrupt()
+            assert levels()[:4] == ["WARNING", "DEBUG", "DEBUG", "DEBUG"]
+    waiter.result().release()
 
 
 def test_an_unconfirmed_release_does_not_fail_a_block(proxy, connect, server, key, caplog):

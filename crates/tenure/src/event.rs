@@ -99,9 +99,10 @@ pub(crate) fn held_without_end(key: &LockKey, class: &Class, holder: &Holder) {
     tracing::warn!(%key, class = %shown(class), %holder, "held by another client, without a TTL");
 }
 
-pub(crate) fn indeterminate(key: &LockKey, class: &Class, error: &NodeError) {
+/// `is_repeated`: the call's previous attempt has failed in the same way.
+pub(crate) fn indeterminate(key: &LockKey, class: &Class, error: &NodeError, is_repeated: bool) {
     let what = "a server could not determine whether the lock is free";
-    if error.is_ineligible() {
+    if is_repeated || error.is_ineligible() {
         // A warning about the node was logged already.
         tracing::debug!(%key, class = %shown(class), %error, "{what}");
     } else {
@@ -110,8 +111,14 @@ pub(crate) fn indeterminate(key: &LockKey, class: &Class, error: &NodeError) {
     count!("tenure_indeterminate_total", class);
 }
 
-pub(crate) fn renewal_failed(key: &LockKey, class: &Class, error: &NodeError) {
-    tracing::warn!(%key, class = %shown(class), %error, "a renewal was not answered");
+/// `is_repeated`: the lease's previous renewal has failed in the same way.
+pub(crate) fn renewal_failed(key: &LockKey, class: &Class, error: &NodeError, is_repeated: bool) {
+    let what = "a renewal was not answered";
+    if is_repeated {
+        tracing::debug!(%key, class = %shown(class), %error, "{what}");
+    } else {
+        tracing::warn!(%key, class = %shown(class), %error, "{what}");
+    }
     count!("tenure_renewal_failed_total", class);
 }
 
@@ -302,8 +309,8 @@ mod tests {
             acquired(&key, &class, number, Duration::ZERO);
             contended(&key, &class, &holder);
             held_without_end(&key, &class, &holder);
-            indeterminate(&key, &class, &error);
-            renewal_failed(&key, &class, &error);
+            indeterminate(&key, &class, &error, false);
+            renewal_failed(&key, &class, &error, false);
             lost(&key, &class, &reason);
             held_again(&key, &class);
             released(&key, &class, number, Duration::ZERO);

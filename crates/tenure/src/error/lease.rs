@@ -1,6 +1,6 @@
 //! Errors of a held lease: it was lost, or the servers did not confirm a request.
 
-use std::fmt;
+use std::{fmt, time::Duration};
 
 use tenure_core::{LockKey, LossReason};
 
@@ -26,12 +26,18 @@ pub struct Loss {
     pub failure: Option<Box<RenewalFailure>>,
     /// Whether a guarded call reports this loss instead of writing.
     is_refusal: bool,
+    /// The lease's setting `max_hold`, which the message shows with its unit.
+    max_hold: Option<Duration>,
 }
 
 impl Loss {
     pub(crate) fn new(key: &LockKey, reason: LossReason, failure: Option<RenewalFailure>) -> Self {
         let failure = if reason == LossReason::Expired { failure.map(Box::new) } else { None };
-        Self { key: key.clone(), reason, failure, is_refusal: false }
+        Self { key: key.clone(), reason, failure, is_refusal: false, max_hold: None }
+    }
+
+    pub(crate) fn with_max_hold(self, max_hold: Option<Duration>) -> Self {
+        Self { max_hold, ..self }
     }
 
     pub(crate) fn refusing(self) -> Self {
@@ -75,6 +81,11 @@ impl fmt::Display for Loss {
             f.write_str("nothing was written: ")?;
         }
         write!(f, "the lock {} is no longer held: {}", named(Some(&self.key)), self.reason)?;
+        if self.reason == LossReason::MaxHold
+            && let Some(max_hold) = self.max_hold
+        {
+            write!(f, ", its max_hold of {max_hold:?}")?;
+        }
         if let Some(failure) = &self.failure {
             write!(f, "; {failure}")?;
         }

@@ -129,6 +129,11 @@ impl NodeError {
         self.maybe_applied
     }
 
+    /// Whether one of the earlier errors has the same node and kind.
+    pub(crate) fn repeats<'a>(&self, earlier: impl IntoIterator<Item = &'a Self>) -> bool {
+        earlier.into_iter().any(|error| error.node == self.node && error.kind == self.kind)
+    }
+
     /// Whether the node answered, but may not vote yet.
     pub(crate) fn is_ineligible(&self) -> bool {
         matches!(self.kind, NodeErrorKind::Restarted | NodeErrorKind::ClockStepped)

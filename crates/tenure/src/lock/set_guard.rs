@@ -56,6 +56,8 @@ impl LockSetGuard {
 
     pub(super) fn push(&mut self, entry: &Entry, guard: LockGuard) {
         guard.cell().join(&self.group);
+        // The request had the entry's `max_stall` instead.
+        guard.cell().set_max_hold(entry.lock.options.max_hold);
         let positions = entry.positions.clone();
         self.members.push(Member { positions, lock: entry.lock.clone(), guard });
     }

@@ -47,6 +47,9 @@ pub(crate) struct LeaseCell {
     deadline: AtomicU64,
     /// The end of the maximum hold, on the same clock.
     hold_until: AtomicU64,
+    /// The setting `max_hold` that ends this lease, in nanoseconds; zero without one. Only the
+    /// message of a loss uses it.
+    max_hold: AtomicU64,
     /// See [`tenure_core::LeaseState::excuse`].
     excuse: AtomicU64,
     /// The length of the pause that caused the last reported expiry; zero if none did.
@@ -107,6 +110,7 @@ impl LeaseCell {
             status,
             deadline: AtomicU64::new(RAN_OUT),
             hold_until: AtomicU64::new(Timestamp::MAX.as_nanos()),
+            max_hold: AtomicU64::new(0),
             excuse: AtomicU64::new(0),
             paused: AtomicU64::new(0),
             ran_out: AtomicU64::new(0),
@@ -135,7 +139,19 @@ impl LeaseCell {
 
     /// The error for a loss of this lease with this reason.
     pub(crate) fn lost_by(&self, reason: LossReason) -> Loss {
-        Loss::new(&self.key, reason, self.renewal_failure())
+        Loss::new(&self.key, reason, self.renewal_failure()).with_max_hold(self.max_hold())
+    }
+
+    pub(in crate::engine) fn max_hold(&self) -> Option<Duration> {
+        match self.max_hold.load(Ordering::Acquire) {
+            0 => None,
+            nanos => Some(Duration::from_nanos(nanos)),
+        }
+    }
+
+    pub(crate) fn set_max_hold(&self, longest: Option<Duration>) {
+        let nanos = longest.unwrap_or_default().as_nanos();
+        self.max_hold.store(u64::try_from(nanos).unwrap_or(u64::MAX), Ordering::Release);
     }
 
     pub(crate) fn commits(&self) -> &CommitOrder {

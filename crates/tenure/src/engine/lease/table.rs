@@ -148,6 +148,7 @@ impl<D: LeaseDetails> Leases<D> {
         let status = Arc::clone(&self.status);
         let cell = LeaseCell::new(key.clone(), token, fencing_token, slots, settings.ttl, status);
         let cell = Arc::new(cell);
+        cell.set_max_hold(settings.max_hold);
         cell.set_hold_until(lease.hold_until());
         cell.set_deadline(lease.deadline(), lease.excuse());
         let due = lease.poll_timeout();
@@ -261,8 +262,18 @@ impl<D: LeaseDetails> Leases<D> {
     }
 
     /// Ends a lease at this time at the latest, as its maximum hold does.
-    pub(in crate::engine) fn limit_hold(&self, id: LeaseId, end: Timestamp) {
-        self.update(id, |entry| entry.lease.limit_hold(end));
+    pub(in crate::engine) fn limit_hold(
+        &self,
+        id: LeaseId,
+        end: Timestamp,
+        max_hold: Option<Duration>,
+    ) {
+        self.update(id, |entry| {
+            if end < entry.lease.hold_until() {
+                entry.cell.set_max_hold(max_hold);
+            }
+            entry.lease.limit_hold(end);
+        });
     }
 
     /// Lets the maximum hold of a lease end at this time, be it earlier or later.
@@ -331,7 +342,11 @@ impl<D: LeaseDetails> Leases<D> {
     }
 
     pub(in crate::engine) fn log_failed_renewal(&self, id: LeaseId, error: &NodeError) {
-        self.with(id, |entry| event::renewal_failed(entry.cell.key(), &entry.class, error));
+        self.with(id, |entry| {
+            let earlier = entry.cell.renewal_failure();
+            let is_repeated = earlier.is_some_and(|earlier| error.repeats(earlier.errors.iter()));
+            event::renewal_failed(entry.cell.key(), &entry.class, error, is_repeated);
+        });
     }
 
     /// Applies the verdict on a renewal that was queued at `sent`. A holder's request that was not

@@ -30,6 +30,8 @@ struct Downgrade {
     deadline: Timestamp,
     /// The end of the writer's maximum hold, which binds the reader too.
     max_hold_end: Timestamp,
+    /// The writer's setting, from which that end follows.
+    max_hold: Option<Duration>,
     /// When the writer's key has expired at the latest.
     expiry: Timestamp,
     undo: Option<ops::Release>,
@@ -56,6 +58,7 @@ impl PrimaryProtocol {
             request,
             deadline: entry.lease.deadline().min(entry.lease.hold_until()),
             max_hold_end: entry.lease.hold_until(),
+            max_hold: entry.cell.max_hold(),
             expiry: entry.latest_expiry(),
             undo: Some(undo),
             _acquiring: self.context.acquiring.begin(),
@@ -76,7 +79,7 @@ impl Downgrade {
         };
         if let Ok(Acquired::Yes(reader)) = &result {
             self.undo = None;
-            self.primary.leases.limit_hold(reader.id(), self.max_hold_end);
+            self.primary.leases.limit_hold(reader.id(), self.max_hold_end, self.max_hold);
         }
         // The undo is counted before the caller can end its process.
         drop(self);

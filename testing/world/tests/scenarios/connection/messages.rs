@@ -4,6 +4,7 @@ use std::error::Error;
 
 use tenure::{Client, Token};
 use tenure_world::{Instead, Server, Value, World};
+use tracing::Level;
 
 use crate::{ms, secs};
 
@@ -142,7 +143,7 @@ fn a_loss_names_the_lock_the_reason_and_what_to_try() {
     let guard = world.finish(alice.lock("order:8").max_hold(ms(1)).acquire()).unwrap();
     world.finish(guard.lost());
     let error = guard.ensure_held().unwrap_err();
-    assert_complete(&error, &["\"order:8\"", "longest time allowed", "max_hold"]);
+    assert_complete(&error, &["\"order:8\"", "longest time allowed", "max_hold of 1ms"]);
 }
 
 /// The last error of the servers is the reason why the lease expired.
@@ -162,6 +163,27 @@ fn a_loss_by_renewals_that_fail_names_the_server_and_what_it_said() {
         let parts = ["\"order:7\"", "lease expired", "renewals failed", &address, "no such luck"];
         assert_complete(&*error, &parts);
     }
+}
+
+/// Requires that of several events with this message, only the first is a warning.
+#[track_caller]
+fn assert_warned_once(world: &World, message: &str) {
+    let events = world.logs().into_iter().filter(|event| event.message == message);
+    let levels: Vec<_> = events.map(|event| event.level).collect();
+    let (first, repeats) = levels.split_first().unwrap();
+    assert_eq!(*first, Level::WARN);
+    assert!(!repeats.is_empty());
+    assert!(repeats.iter().all(|level| *level == Level::DEBUG), "{levels:?}");
+}
+
+#[test]
+fn renewals_that_fail_in_the_same_way_give_one_warning() {
+    let world = World::new();
+    let server = server_that_runs(&world, &["acquire"]);
+    let lock = world.client("alice", &server.url()).lock("order:7");
+    let guard = world.finish(lock.acquire()).unwrap();
+    world.finish(guard.lost());
+    assert_warned_once(&world, "a renewal was not answered");
 }
 
 #[test]

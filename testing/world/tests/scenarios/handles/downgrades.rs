@@ -193,4 +193,6 @@ fn a_downgrade_does_not_prolong_the_maximum_hold_of_the_writer() {
     world.throughout(ms(990), "she reads", || loss_of(&reading).is_none());
     world.advance(ms(20));
     assert_eq!(loss_of(&reading), Some(LossReason::MaxHold));
+    let message = reading.ensure_held().unwrap_err().to_string();
+    assert!(message.contains("max_hold of 5s"), "{message}");
 }
