@@ -119,8 +119,14 @@ export function invalid(name: string, why: string): TenureError {
  * Names only the value's type, since the value may be a password or a token.
  * @internal
  */
-export function wrongType(name: string, expected: string, value: unknown): TypeError {
-  return new TypeError(`${name}: it must be ${expected}, not ${typeOf(value)}`);
+export function wrongType(
+  name: string,
+  expected: string,
+  value: unknown,
+  advice?: string,
+): TypeError {
+  const message = `${name}: it must be ${expected}, not ${typeOf(value)}`;
+  return new TypeError(advice === undefined ? message : `${message}; ${advice}`);
 }
 
 /**

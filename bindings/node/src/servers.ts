@@ -5,7 +5,7 @@ import { createRequire } from "node:module";
 import { isUint8Array } from "node:util/types";
 
 import { flag, onlyOptions, text } from "./arguments.js";
-import { invalid, wrongType } from "./errors.js";
+import { invalid, typeOf, wrongType } from "./errors.js";
 
 /** The content of a PEM file, or of several. */
 export type Pem = string | Uint8Array | readonly (string | Uint8Array)[];
@@ -87,7 +87,7 @@ const MAY_HAVE_TLS = /(rediss|valkeys)[a-z+-]*:\/\/|[?&](ssl|tls)=/i;
 export function serverSettings(address: unknown, options: Record<string, unknown>): ServerSettings {
   const addresses: unknown[] = Array.isArray(address) ? address : [address];
   const settings: ServerSettings = {
-    address: joined(addresses.map((one) => withReplicas(text("address", one), options.replicas))),
+    address: joined(addresses.map((one) => withReplicas(addressOf(one), options.replicas))),
     username: unlessEmpty("username", options.username),
     password: unlessEmpty("password", options.password),
     sentinelUsername: unlessEmpty("sentinelUsername", options.sentinelUsername),
@@ -110,6 +110,14 @@ export function serverSettings(address: unknown, options: Record<string, unknown
     throw invalid("tls", "it needs an address with TLS, such as rediss://host:6379");
   }
   return settings;
+}
+
+function addressOf(given: unknown): string {
+  if (typeOf(given) === "Object") {
+    const advice = "to copy the settings of a Redis client, call Client.fromRedis";
+    throw wrongType("address", "a string", given, advice);
+  }
+  return text("address", given);
 }
 
 /** The library checks the number. A store has no replicas, as it has no login. */

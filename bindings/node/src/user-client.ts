@@ -34,14 +34,14 @@ export async function read(held: Held, redis: unknown, command: unknown): Promis
   if (wantsBytes) {
     words[0] = name.slice(0, -"Buffer".length);
   }
-  const connection = connectionOf(redis, wantsBytes);
+  const connection = connectionOf(redis, "read", wantsBytes);
   const call = await finish(held.read(prefixed(words, connection.keyPrefix)));
   return run(call, connection);
 }
 
 /** @internal */
 export async function commit(held: Held, redis: unknown, commands: unknown): Promise<void> {
-  const connection = connectionOf(redis, false);
+  const connection = connectionOf(redis, "commit", false);
   const call = await finish(held.commit(commandsOf(commands, connection.keyPrefix)));
   const reply = await run(call, connection);
   await finish(call.committed(String(reply)));
@@ -100,7 +100,8 @@ function lineOf(error: unknown): string {
   return error.message || error.constructor.name;
 }
 
-function connectionOf(redis: unknown, wantsBytes: boolean): Connection {
+/** `method` is the guard's method that was given the client. */
+function connectionOf(redis: unknown, method: "read" | "commit", wantsBytes: boolean): Connection {
   if (has(redis, "isPipeline") || has(redis, "execAsPipeline")) {
     const advice = "pass the client itself";
     throw new TypeError(`redis: a pipeline or transaction would send the call later; ${advice}`);
@@ -111,7 +112,8 @@ function connectionOf(redis: unknown, wantsBytes: boolean): Connection {
   if (isNodeRedis(redis)) {
     return overNodeRedis(redis);
   }
-  throw wrongType("redis", "a client of ioredis, or of node-redis without its legacy mode", redis);
+  const expected = "a client of ioredis, or of node-redis without its legacy mode";
+  throw wrongType("redis", expected, redis, `without a Redis client, call guard.data.${method}`);
 }
 
 interface Ioredis {

@@ -4,12 +4,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { createClient } from "redis";
 import { Client } from "tenure";
 
 import { run } from "./support/programs.mjs";
 import { startProxy } from "./support/proxy.mjs";
-import { connect, OPTIONS, uniqueKey, url } from "./support/servers.mjs";
-import { rejection } from "./support/waits.mjs";
+import { connect, OPTIONS, server, uniqueKey, url } from "./support/servers.mjs";
+import { aborted, rejection } from "./support/waits.mjs";
 
 const TIMES = ["ttl", "maxHold", "minHold", "minValidity", "nodeLimit", "fenceRetention", "maxTtl"];
 const FLAGS = ["renew", "otherLibraries", "overwriteData", "repair"];
@@ -189,6 +190,35 @@ test("a bad client is refused when it is created, and its address is not repeate
   await invalid("ttl", () => new Client(url, { ttl: -1 }));
   const credentials = () => ({ password: "a" });
   await invalid("credentials", () => new Client(url, { credentials, password: "b" }));
+});
+
+test("a command instead of a Redis client points to guard.data", async (t) => {
+  const client = connect(t, "memory://");
+  for (const lock of [client.lock("a"), client.lockAll(["b", "c"])]) {
+    await lock.run(async (guard) => {
+      await wrongType("guard.data.read", () => guard.read("GET", "k"));
+      await wrongType("guard.data.commit", () => guard.commit([["SET", "k", 1]]));
+    });
+  }
+});
+
+test("a Redis client as the address points to fromRedis", async () => {
+  for (const redis of [server, createClient({ url }), [server], { host: "127.0.0.1" }]) {
+    await wrongType("Client.fromRedis", () => new Client(redis));
+  }
+});
+
+test("a time that was meant as seconds is shown with its unit", async (t) => {
+  const client = connect(t, "memory://");
+  await invalid("10 ?ms", () => client.lock("k", { ttl: 10 }).acquire());
+  await client.lock("k").run(async () => {
+    const waiter = client.lock("k").acquire({ wait: 5 });
+    await assert.rejects(waiter, { code: "busy", message: /after [\d.]+ ?m?s\b/ });
+  });
+  for (const lock of [client.lock("a", { maxHold: 60 }), client.lockAll(["b"], { maxHold: 60 })]) {
+    const work = lock.run((guard) => aborted(guard.signal));
+    await assert.rejects(work, { code: "lost", message: /maxHold of 60ms/ });
+  }
 });
 
 test("a guard stays held after a bad extension", async (t) => {

@@ -66,8 +66,11 @@ class OptionsWithWait(Options, total=False):
     wait: Seconds | None
 
 
-def wrong_type(name: str, expected: str, value: object) -> TypeError:
-    return TypeError(f"{name}: it must be {expected}, not {type(value).__name__}")
+def wrong_type(name: str, expected: str, value: object, advice: str | None = None) -> TypeError:
+    message = f"{name}: it must be {expected}, not {type(value).__name__}"
+    if advice is not None:
+        message += f"; {advice}"
+    return TypeError(message)
 
 
 def seconds(name: str, value: object) -> float:

@@ -63,7 +63,7 @@ class ClientBase(Shared):
             Invalid: The address is not valid, or two settings contradict each other.
         """
         given = address if isinstance(address, list | tuple) else [address]
-        addresses = [_arguments.text("address", one) for one in given]
+        addresses = [_address(one) for one in given]
         if isinstance(password_file, os.PathLike):
             password_file = os.fspath(password_file)
         if password_file is not None:
@@ -171,6 +171,13 @@ class ClientBase(Shared):
         settings = _arguments.lock_options(self._options, options)
         native = self._native.lock_all([encoded for _, encoded in pairs], settings)
         return native, {key: self._prefix + encoded for key, encoded in pairs}
+
+
+def _address(given: object) -> str:
+    if hasattr(given, "execute_command"):
+        advice = "to copy the settings of a Redis client, call Client.from_redis"
+        raise _arguments.wrong_type("address", "a str", given, advice)
+    return _arguments.text("address", given)
 
 
 def _sentinel_login(username: str | None, password: str | None) -> tuple[str, str] | None:

@@ -9,7 +9,7 @@ import secrets
 import warnings
 import weakref
 from collections.abc import Generator, Iterable
-from typing import Any, NoReturn
+from typing import Any, Literal, NoReturn
 
 from . import _arguments, _native
 from ._errors import Invalid
@@ -34,7 +34,8 @@ _NIL = f"tenure:nil:{secrets.token_hex(16)}"
 class Connection:
     """The user's client of redis-py or valkey-py. Only its use imports that package."""
 
-    def __init__(self, client: Any, *, is_async: bool) -> None:
+    def __init__(self, client: Any, method: Literal["read", "commit"], *, is_async: bool) -> None:
+        """``method`` is the guard's method that was given the client."""
         packages = (kind.__module__.partition(".")[0] for kind in client.__class__.__mro__)
         package = next((name for name in packages if name in _NAMES), None)
         self.package = package or "redis"
@@ -42,7 +43,9 @@ class Connection:
         module = f"{self.package}.asyncio" if is_async else self.package
         expected = f"a {module}.{name} or {module}.{name}Cluster"
         if package is None:
-            raise _arguments.wrong_type("redis", f"{expected}, or the same of valkey-py", client)
+            expected += ", or the same of valkey-py"
+            advice = f"without a Redis client, call guard.data.{method}"
+            raise _arguments.wrong_type("redis", expected, client, advice)
         if hasattr(client, "execute"):
             raise TypeError("redis: a pipeline would send the call later; pass the client itself")
         if not isinstance(client, _client_classes(module, name)):
@@ -110,7 +113,7 @@ def with_none(reply: object) -> Any:
 
 
 def read(held: _native.Held, client: object, command: Iterable[object]) -> Any:
-    connection = Connection(client, is_async=False)
+    connection = Connection(client, "read", is_async=False)
     call = wait(held.read(connection.encoded(command)))
     return with_none(_run(call, connection, is_read=True))
 
@@ -175,7 +178,7 @@ class CommitBase:
 
 class Commit(CommitBase):
     def __init__(self, held: _native.Held, client: object) -> None:
-        super().__init__(held, Connection(client, is_async=False))
+        super().__init__(held, Connection(client, "commit", is_async=False))
 
     def __enter__(self) -> Any:
         return self._begin()

@@ -5,6 +5,8 @@ import math
 from datetime import timedelta
 
 import pytest
+import redis
+import redis.asyncio
 
 import tenure
 from tenure import Period
@@ -183,6 +185,26 @@ def test_clients(connect, url):
     for name in ["prefix", "password_file", "ttl", "decode_responses"]:
         with refused(TypeError, name):
             connect(url, **{name: object()})
+
+
+@pytest.mark.parametrize("kind", [redis.Redis, redis.asyncio.Redis])
+def test_a_redis_client_as_the_address_points_to_from_redis(connect, url, kind):
+    with pytest.raises(TypeError, match=r"^address: .*not Redis; .*Client\.from_redis"):
+        connect(kind.from_url(url))
+
+
+def test_a_command_instead_of_a_redis_client_points_to_guard_data(connect):
+    client = connect("memory://")
+    for guard in [
+        client.lock("a").acquire(),
+        client.lock_all(["b", "c"]).acquire(),
+        client.lock("d").once(Period.named("job")),
+    ]:
+        with guard:
+            with pytest.raises(TypeError, match=r"^redis: .*not str; .*guard\.data\.read$"):
+                guard.read("GET", "k")
+            with pytest.raises(TypeError, match=r"^redis: .*not list; .*guard\.data\.commit$"):
+                guard.commit([("SET", "k", 1)])
 
 
 def test_a_guard_stays_held_after_bad_input(connect, url, key):

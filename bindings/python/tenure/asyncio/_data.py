@@ -17,7 +17,7 @@ Runner: TypeAlias = Callable[[Coroutine[Any, Any, None]], Coroutine[Any, Any, No
 
 
 async def read(held: _native.Held, client: object, command: Iterable[object]) -> Any:
-    connection = Connection(client, is_async=True)
+    connection = Connection(client, "read", is_async=True)
     call = await wait(held.read(connection.encoded(command)))
     return with_none(await _run(call, connection, is_read=True))
 
@@ -49,7 +49,7 @@ async def _in_time(call: _native.RedisCall, connection: Connection, *, is_read: 
 
 class Commit(CommitBase):
     def __init__(self, held: _native.Held, client: object, runner: Runner) -> None:
-        super().__init__(held, Connection(client, is_async=True))
+        super().__init__(held, Connection(client, "commit", is_async=True))
         self._runner = runner
 
     async def __aenter__(self) -> Any:
