@@ -20,7 +20,7 @@ use crate::{
 #[napi(object, object_to_js = false)]
 pub struct ClientSettings {
     pub prefix: Bytes,
-    pub event_level: Option<u8>,
+    pub event_level: u8,
     pub has_credentials: bool,
     pub number: u32,
 }
@@ -38,11 +38,8 @@ pub fn connect(host: &Host, servers: ServerSettings, settings: ClientSettings) -
 }
 
 fn start(host: &Host, servers: ServerSettings, given: ClientSettings) -> Result<Client, Failure> {
-    let mut builder = servers::builder(servers)?;
-    let log = Log::new(given.event_level.unwrap_or(u8::MAX));
-    if given.event_level.is_some() {
-        builder = builder.subscriber(log.subscriber());
-    }
+    let log = Log::new(given.event_level);
+    let builder = servers::builder(servers)?.subscriber(log.subscriber());
     let client = bridge::Client::new(bridge::Settings {
         host: Arc::clone(&host.clients),
         builder,

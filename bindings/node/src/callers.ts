@@ -9,6 +9,8 @@ import { begin, nextTurn } from "./thread.js";
 export class Callers {
   /** The `keyPrefix` of a copied Redis client, which each lease gets for its data. */
   dataPrefix: Key | undefined;
+  /** The client's weak listener. It lives here, since a program may keep only the client's locks. */
+  listener: (() => void) | undefined;
   #isClosed = false;
   /** Each function ends one wait. */
   readonly #waits = new Set<() => void>();

@@ -8,7 +8,13 @@ import { Callers } from "./callers.js";
 import { answerer, type Credentials } from "./credentials.js";
 import { addDisposal } from "./disposal.js";
 import { valueOf, wrongType } from "./errors.js";
-import { type ClientEvent, type EventLevel, levelNumber, passEvents } from "./events.js";
+import {
+  type ClientEvent,
+  defaultOnEvent,
+  type EventLevel,
+  levelNumber,
+  passEvents,
+} from "./events.js";
 import { settingsOfRedis } from "./from-redis.js";
 import { Lock, LockSet, Semaphore } from "./lock.js";
 import type * as native from "./native.js";
@@ -26,7 +32,10 @@ export interface ClientOptions extends LockOptions, ServerOptions {
    * fails or takes more than 1 s, the last login is used. It should cache what is expensive.
    */
   credentials?: (() => Credentials | Promise<Credentials>) | undefined;
-  /** Gets this client's events, for a log. No renewal waits for it. */
+  /**
+   * Gets this client's events, for a log. No renewal waits for it. Without it, only the first key
+   * without a TTL is reported, as a process warning.
+   */
   onEvent?: ((event: ClientEvent) => unknown) | undefined;
   /** The lowest level that `onEvent` gets: `info` by default. `debug` adds each grant and release. */
   eventLevel?: EventLevel | undefined;
@@ -57,7 +66,7 @@ export class Client {
   readonly #callers = new Callers();
   /** The bell rings with it for events and credentials. */
   readonly #number: number;
-  readonly #callCallbacks: (() => void) | undefined;
+  readonly #callCallbacks: () => void;
   #closing: Promise<void> | undefined;
   #force: (() => void) | undefined;
 
@@ -84,18 +93,23 @@ export class Client {
     this.#number = thread.newNumber();
     const settings = {
       prefix: this.#prefix,
-      eventLevel: onEvent && eventLevel,
+      eventLevel: onEvent ? eventLevel : levelNumber("warn"),
       hasCredentials: provider !== undefined,
       number: this.#number,
     };
     this.#native = valueOf(addon().connect(thread.host(), servers, settings));
     thread.useBell();
+    const listener = callbacks(this.#native, provider, onEvent ?? defaultOnEvent());
     if (provider ?? onEvent) {
-      this.#callCallbacks = AsyncResource.bind(callbacks(this.#native, provider, onEvent));
+      this.#callCallbacks = AsyncResource.bind(listener);
       thread.listen(this.#number, this.#callCallbacks);
-      // The bell may have been closed when the first events came.
-      void Promise.resolve().then(this.#callCallbacks);
+    } else {
+      this.#callCallbacks = listener;
+      this.#callers.listener = listener;
+      thread.listenWeakly(this.#number, listener);
     }
+    // The bell may have been closed when the first events came.
+    void Promise.resolve().then(this.#callCallbacks);
   }
 
   /**
@@ -179,11 +193,9 @@ export class Client {
       });
       await thread.finish(this.#native.close());
     } finally {
-      this.#callCallbacks?.();
+      this.#callCallbacks();
       thread.letExit();
-      if (this.#callCallbacks) {
-        thread.stopListening(this.#number);
-      }
+      thread.stopListening(this.#number);
       thread.leaveBell();
     }
   }
@@ -196,12 +208,14 @@ function optionalCallback(name: string, value: unknown): Callback | undefined {
 }
 
 /** Returns a function that does what the engine is waiting for. */
-function callbacks(client: native.Client, provider?: Callback, onEvent?: Callback): () => void {
+function callbacks(
+  client: native.Client,
+  provider: Callback | undefined,
+  onEvent: (event: ClientEvent) => unknown,
+): () => void {
   const answer = provider && answerer(client, provider);
   return () => {
     answer?.();
-    if (onEvent) {
-      passEvents(client, onEvent);
-    }
+    passEvents(client, onEvent);
   };
 }

@@ -40,6 +40,26 @@ export function passEvents(client: native.Client, onEvent: (event: ClientEvent) 
   }
 }
 
+/**
+ * Returns the `onEvent` of a client that has none. It reports only the first key without a TTL,
+ * since a wait for such a key would otherwise hang in silence.
+ * @internal
+ */
+export function defaultOnEvent(): (event: ClientEvent) => void {
+  let hasWarned = false;
+  return ({ name, fields }) => {
+    if (hasWarned || name !== "held by another client, without a TTL") {
+      return;
+    }
+    hasWarned = true;
+    process.emitWarning(
+      `the key "${String(fields.key)}" has no TTL, so callers wait until somebody deletes it; ` +
+        "if it holds your data, give the lock a key of its own",
+      { code: "TENURE_KEY_WITHOUT_TTL" },
+    );
+  };
+}
+
 /** A faulty logger must neither end the process nor fail `close`. */
 async function pass(event: ClientEvent, onEvent: (event: ClientEvent) => unknown): Promise<void> {
   try {

@@ -47,7 +47,7 @@ export interface Host {
 export interface ClientSettings {
   prefix: Key;
   /** The lowest level of the events to keep, from 10 (debug) to 40 (error). None by default. */
-  eventLevel?: number | undefined;
+  eventLevel: number;
   hasCredentials: boolean;
   /** The bell rings with this number for events and for questions about credentials. */
   number: number;

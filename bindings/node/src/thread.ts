@@ -96,6 +96,24 @@ export function listen(number: number, listener: () => void): void {
   thread().listeners.set(number, listener);
 }
 
+/** Runs the function that ends the listening of a collected listener. */
+const collected = new FinalizationRegistry((stop: () => void) => {
+  stop();
+});
+
+/** Like `listen`, but only for as long as something else refers to the listener. */
+export function listenWeakly(number: number, listener: () => void): void {
+  const reference = new WeakRef(listener);
+  const forward = (): void => reference.deref()?.();
+  listen(number, forward);
+  collected.register(listener, () => {
+    // After `stopListening`, another listener may have got the number.
+    if (thread().listeners.get(number) === forward) {
+      stopListening(number);
+    }
+  });
+}
+
 /** Returns whether there was a listener. */
 export function stopListening(number: number): boolean {
   const hasListened = thread().listeners.delete(number);

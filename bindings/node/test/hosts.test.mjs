@@ -110,6 +110,52 @@ test("clients that were closed or dropped leave no thread, object or listener", 
   await user.finish();
 });
 
+test("without onEvent, a client warns once of keys without a TTL, and is collected", async (t) => {
+  const keys = [uniqueKey(), uniqueKey()];
+  await server.mset(keys[0], 10, keys[1], 10);
+  async function program({ tenure, require, url, OPTIONS, keys }) {
+    const { once } = require("node:events");
+    const { setTimeout: sleep } = require("node:timers/promises");
+    process.on("warning", ({ code, message }) => console.log(code, message));
+    const locksOf = (client) => keys.map((key) => client.lock(key));
+    async function wait() {
+      const [first, second] = locksOf(new tenure.Client(url, OPTIONS));
+      // Only the locks are left of the client.
+      await sleep(2);
+      globalThis.gc();
+      const controller = new AbortController();
+      const waiter = first.acquire({ signal: controller.signal });
+      await once(process, "warning");
+      controller.abort();
+      await waiter.catch(() => {});
+      await first.tryAcquire();
+      await second.tryAcquire();
+    }
+    await wait();
+    await wait();
+    const listening = new tenure.Client(url, { ...OPTIONS, onEvent: () => {} });
+    await listening.lock(keys[0]).tryAcquire();
+    await listening.close();
+    await sleep(2);
+    console.log("dropped");
+    const timer = setInterval(globalThis.gc, 10);
+    process.stdin.once("readable", () => {
+      clearInterval(timer);
+      process.stdin.destroy();
+    });
+  }
+  const user = start(t, program, { keys }, { flags: ["--expose-gc", "--no-warnings"] });
+  const warning =
+    `TENURE_KEY_WITHOUT_TTL the key "${keys[0]}" has no TTL, so callers wait until somebody ` +
+    "deletes it; if it holds your data, give the lock a key of its own";
+  await user.expect(warning);
+  await user.expect(warning);
+  await user.expect("dropped");
+  await until(() => user.threads() === 0);
+  user.proceed();
+  await user.finish();
+});
+
 test("a client that stays open keeps nothing of holds and waits that have ended", async (t) => {
   async function program({ tenure, require }) {
     const { signal } = new AbortController();

@@ -4,6 +4,8 @@ import logging
 import threading
 import time
 
+import pytest
+
 import tenure
 from support import OPTIONS
 from support.waits import until
@@ -32,6 +34,15 @@ def test_a_loss_is_an_error_that_arrives_without_a_further_call(client, server, 
     until(lambda: events(caplog, key))
     assert events(caplog, key) == [("ERROR", "lost")]
     assert guard.valid_for() is None
+
+
+def test_a_key_without_a_ttl_is_a_warning(client, server, key, caplog):
+    server.set(key, 10)
+    with pytest.raises(tenure.Busy):
+        client.lock(key).acquire(wait=0)
+    until(lambda: events(caplog, key))
+    assert events(caplog, key) == [("WARNING", "held")]
+    assert "without a TTL" in caplog.text
 
 
 def test_the_exit_waits_for_the_last_events(programs, url, key):
