@@ -31,7 +31,12 @@ pub(super) fn private_key(file: &NamedFile) -> Result<PrivateKeyDer<'static>, St
 /// Replaces each byte order mark with a line break, since the parser skips a `-----BEGIN` that does
 /// not begin its line. A bundle that was joined from files may have a mark before each of them.
 pub(super) fn without_marks(pem: &[u8]) -> Vec<u8> {
-    String::from_utf8_lossy(pem).replace('\u{feff}', "\n").into_bytes()
+    let mut cleaned = Vec::with_capacity(pem.len());
+    for chunk in pem.utf8_chunks() {
+        cleaned.extend(chunk.valid().replace('\u{feff}', "\n").bytes());
+        cleaned.extend(chunk.invalid());
+    }
+    cleaned
 }
 
 pub(super) fn unusable(file: &NamedFile, error: &dyn Display) -> String {
