@@ -3,9 +3,7 @@
 use std::process::Command;
 use std::time::Duration;
 
-use tenure_testkit::{
-    Authority, SentinelGroup, Server, ServerKind, Setup, SqlKind, SqlServer, Twemproxy,
-};
+use tenure_testkit::{Authority, Server, ServerKind, Setup, SqlKind, SqlServer, Twemproxy};
 
 use crate::go::Services;
 use crate::releases::frozen_server;
@@ -70,7 +68,6 @@ fn with_every_setup(tests: &mut Command, opens_quorum: bool) -> Result<bool, Tro
     if opens_quorum {
         tenure::blocking::Client::connect(&quorum.url())?.open_new(MAX_TTL)?;
     }
-    let group = sentinels.sentinel_group().ok_or("no sentinels")?;
     let server = || Server::builder(ServerKind::any()).tcp();
     let guarded = server().password(PASSWORD).start();
     let authority = Authority::new();
@@ -97,9 +94,6 @@ fn with_every_setup(tests: &mut Command, opens_quorum: bool) -> Result<bool, Tro
         ("TENURE_TEST_MUTUAL_TLS_URL", mutual_url),
         // go-redis takes hosts and ports.
         ("TENURE_TEST_ADDR", addresses(plain.servers())),
-        ("TENURE_TEST_CLUSTER_ADDRS", addresses(cluster.servers())),
-        ("TENURE_TEST_SENTINEL_ADDRS", addresses(group.sentinels())),
-        ("TENURE_TEST_MASTER_NAME", SentinelGroup::NAME.to_owned()),
     ]);
     passes(tests)
 }
