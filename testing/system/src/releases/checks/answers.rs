@@ -145,6 +145,8 @@ const SINCE_74934F87: &[&str] = &[
      printf '[run]\nsingle-child = true' >settings; stop env TENURE_CONFIG=settings tenure run"#,
 ];
 
+const SINCE_87965C7B: &[&str] = &["tenure once --report 1 --label ann --period p k -- ./missing"];
+
 fn scripts(release: &Release) -> Vec<&'static str> {
     let mut scripts = FOR_ALL.to_vec();
     scripts.extend(if release.is_at_least("cb1315d") { SINCE_CB1315D } else { ONLY_FOR_7F74CE7 });
@@ -162,6 +164,9 @@ fn scripts(release: &Release) -> Vec<&'static str> {
     }
     if release.is_at_least("74934f87") {
         scripts.extend(SINCE_74934F87);
+    }
+    if release.is_at_least("87965c7b") {
+        scripts.extend(SINCE_87965C7B);
     }
     scripts
 }

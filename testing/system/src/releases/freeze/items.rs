@@ -277,8 +277,7 @@ impl ItemWriter<'_> {
         let code = if is_async {
             format!("async {head} {{ let _: {output} = {call}.await; }}")
         } else if output.contains("impl ") {
-            let output = with_lifetime(&output, "'r");
-            format!("{head} {{ fn g<'r>(_: {output}) {{}} g({call}); }}")
+            format!("{head} {{ {} }}", passed_as_argument(&call, &output, &parameters))
         } else if function["header"]["is_const"] == true {
             format!("const {head} {{ let y: {output} = {call}; std::mem::forget(y); }}")
         } else {
@@ -286,7 +285,9 @@ impl ItemWriter<'_> {
         };
         self.add(suffix, &code);
         // With generics it depends on the caller; `by_hand.rs` has those functions.
-        if is_async && list(&function["generics"]["params"]).is_empty() {
+        let is_generic = !list(&function["generics"]["params"]).is_empty()
+            || parameters.iter().any(|name| !name.starts_with('\''));
+        if is_async && !is_generic {
             self.add(&format!("{suffix} is Send"), &format!("{head} {{ is_send({call}); }}"));
         }
     }
@@ -324,6 +325,18 @@ impl ItemWriter<'_> {
         );
         self.add(&format!(": {name}"), &code);
     }
+}
+
+/// Checks that a call has the type `output`, with an `impl Trait`, which `let` does not allow. An
+/// inner function cannot use the outer one's `parameters`, so it repeats those in `output`.
+fn passed_as_argument(call: &str, output: &str, parameters: &[String]) -> String {
+    let words: Vec<_> = output.split(|c: char| !c.is_alphanumeric() && c != '_').collect();
+    let mut used = parameters.to_vec();
+    used.retain(|name| words.contains(&name.as_str()));
+    let arguments = if used.is_empty() { String::new() } else { format!("::{}", in_angles(&used)) };
+    used.insert(0, "'r".to_owned());
+    let output = with_lifetime(output, "'r");
+    format!("fn g{}(_: {output}) {{}} g{arguments}({call});", in_angles(&used))
 }
 
 fn where_clause(predicates: &[String]) -> String {
