@@ -14,7 +14,8 @@ import (
 )
 
 // Batcher lets one hold of a lock serve all orders that wait for it in this process. Orders join a batch
-// until it is granted or full, so a lone order waits for no others.
+// until it is granted or full, so a lone order waits for no others. At its grant, a batch fills its vacant
+// seats with orders from the other waiting batches of its key.
 //
 // Create one and share it. Do not copy or change it after its first use. It needs no closing.
 type Batcher[K comparable, V, R any] struct {
@@ -29,8 +30,8 @@ type Batcher[K comparable, V, R any] struct {
 	MaxSize int
 
 	mu sync.Mutex
-	// open has the batch that the next order for a key may join.
-	open map[K]*orderBatch[V, R]
+	// open has each key's batches that wait for the lock, oldest first. New orders join the last one.
+	open map[K][]*orderBatch[V, R]
 }
 
 // Order is what one caller has given to [Batcher.Submit]. No ID occurs twice in a batch.
@@ -60,9 +61,17 @@ type orderBatch[V, R any] struct {
 	cancel  context.CancelFunc
 }
 
-// submission is the place of an order in one batch.
+// add makes the submission an order and a caller of this batch.
+func (batch *orderBatch[V, R]) add(s *submission[V, R]) {
+	s.batch = batch
+	batch.waiting = append(batch.waiting, s)
+	batch.callers++
+}
+
+// submission is an order's seat in a batch.
 type submission[V, R any] struct {
-	order   Order[V]
+	order Order[V]
+	// batch changes if a granted batch takes the order over. It needs the mutex of the Batcher.
 	batch   *orderBatch[V, R]
 	isTaken bool
 	// done is closed once result and err are set.
@@ -137,29 +146,41 @@ func (b *Batcher[K, V, R]) check(id string) error {
 	return nil
 }
 
+func (b *Batcher[K, V, R]) maxSize() int { return cmp.Or(b.MaxSize, defaultMaxOrders) }
+
 func (b *Batcher[K, V, R]) join(key K, order Order[V]) *submission[V, R] {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.open == nil {
-		b.open = map[K]*orderBatch[V, R]{}
-	}
-	batch := b.open[key]
-	if batch == nil || len(batch.waiting) >= cmp.Or(b.MaxSize, defaultMaxOrders) {
-		ctx, cancel := context.WithCancel(context.Background())
-		batch = &orderBatch[V, R]{cancel: cancel}
-		b.open[key] = batch
-		go b.run(ctx, key, batch)
-	}
-	s := &submission[V, R]{order: order, batch: batch, done: make(chan struct{})}
-	batch.waiting = append(batch.waiting, s)
-	batch.callers++
+	s := &submission[V, R]{order: order, done: make(chan struct{})}
+	b.batchWithRoom(key).add(s)
 	return s
+}
+
+// batchWithRoom returns the key's last waiting batch, or begins another if that one is full. The caller holds b.mu.
+func (b *Batcher[K, V, R]) batchWithRoom(key K) *orderBatch[V, R] {
+	open := b.open[key]
+	if last := len(open) - 1; last >= 0 && len(open[last].waiting) < b.maxSize() {
+		return open[last]
+	}
+	if b.open == nil {
+		b.open = map[K][]*orderBatch[V, R]{}
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	batch := &orderBatch[V, R]{cancel: cancel}
+	b.open[key] = append(open, batch)
+	go b.run(ctx, key, batch)
+	return batch
 }
 
 // withdraw reports false if the batch has already taken or refused the order.
 func (b *Batcher[K, V, R]) withdraw(key K, s *submission[V, R]) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	return b.remove(key, s)
+}
+
+// remove takes an order out of its batch, and reports false if the order is no longer waiting. The caller holds b.mu.
+func (b *Batcher[K, V, R]) remove(key K, s *submission[V, R]) bool {
 	index := slices.Index(s.batch.waiting, s)
 	if index < 0 {
 		return false
@@ -182,7 +203,8 @@ func (b *Batcher[K, V, R]) abandon(key K, s *submission[V, R]) bool {
 	}
 }
 
-// leave needs b.mu. The lock must see that a batch gives up, or under overload it serves only deserted ones.
+// leave cancels a batch that its last caller has left. Otherwise an overloaded lock would serve only such batches.
+// The caller holds b.mu.
 func (b *Batcher[K, V, R]) leave(key K, batch *orderBatch[V, R]) {
 	batch.callers--
 	if batch.callers == 0 {
@@ -193,7 +215,10 @@ func (b *Batcher[K, V, R]) leave(key K, batch *orderBatch[V, R]) {
 
 // seal needs b.mu. It returns the waiting orders, and lets no more join.
 func (b *Batcher[K, V, R]) seal(key K, batch *orderBatch[V, R]) []*submission[V, R] {
-	if b.open[key] == batch {
+	if index := slices.Index(b.open[key], batch); index >= 0 {
+		b.open[key] = slices.Delete(b.open[key], index, index+1)
+	}
+	if len(b.open[key]) == 0 {
 		delete(b.open, key)
 	}
 	if len(b.open) == 0 {
@@ -205,10 +230,44 @@ func (b *Batcher[K, V, R]) seal(key K, batch *orderBatch[V, R]) []*submission[V,
 	return waiting
 }
 
-// take returns the first order of each ID, and sends the others on to the next batch.
+// fill moves orders with new IDs from other batches into a granted batch, until that is full. The caller holds b.mu.
+func (b *Batcher[K, V, R]) fill(key K, batch *orderBatch[V, R]) {
+	ids := map[string]bool{}
+	for _, s := range batch.waiting {
+		ids[s.order.ID] = true
+	}
+	for _, donor := range donorsOf(batch, b.open[key]) {
+		for _, s := range slices.Clone(donor.waiting) {
+			if len(ids) >= b.maxSize() {
+				return
+			}
+			if !ids[s.order.ID] {
+				ids[s.order.ID] = true
+				b.remove(key, s)
+				batch.add(s)
+			}
+		}
+	}
+}
+
+// donorsOf returns the waiting batches from which a batch fills its seats: the later ones and then the earlier ones,
+// the nearest first. The oldest orders come last, since their callers may run out of time during the work.
+func donorsOf[V, R any](batch *orderBatch[V, R], open []*orderBatch[V, R]) []*orderBatch[V, R] {
+	index := slices.Index(open, batch)
+	if index < 0 {
+		// The batch is cancelled, so its work would get a context that has ended.
+		return nil
+	}
+	earlier := slices.Clone(open[:index])
+	slices.Reverse(earlier)
+	return slices.Concat(open[index+1:], earlier)
+}
+
+// take fills and seals a granted batch. It returns the first order of each ID, and sends the others on to the next batch.
 func (b *Batcher[K, V, R]) take(key K, batch *orderBatch[V, R]) (taken []*submission[V, R], orders []Order[V]) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.fill(key, batch)
 	seen := map[string]bool{}
 	for _, s := range b.seal(key, batch) {
 		if seen[s.order.ID] {
