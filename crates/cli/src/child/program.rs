@@ -51,7 +51,8 @@ pub(crate) fn cannot_run_without_shell(program: &OsStr, error: &io::Error) -> Fa
         return cannot_run(program, error);
     };
     let first_word = failure::quoted(first_word);
-    Failure::new(exit_code(error), format!("cannot run {first_word}\u{2026}: {error}"))
+    let what = format!("cannot run a program whose name begins with {first_word}: {error}");
+    Failure::new(exit_code(error), what)
         .hint("the command runs without a shell, so use -c, as in KEY -c 'NAME=1 first | second'")
 }
 

@@ -17,18 +17,18 @@ fn calls() -> [Tenure; 3] {
 fn shell_code_gets_advice_and_only_its_first_word_is_shown() {
     let too_long_for_a_name = format!("KEY=hunter2{}", "x".repeat(300));
     for (code, shown, exit_code) in [
-        ("a | b", "\"a\"…", 127),
-        ("a&&b", "\"a\"…", 127),
-        ("mysql -phunter2", "\"mysql\"…", 127),
-        ("/bin/echo hunter2", "\"/bin/echo\"…", 127),
-        ("./missing hunter2 >/dev/null", "\"./missing\"…", 127),
-        ("FOO=hunter2", "\"FOO=\"…", 127),
-        ("URL=redis://:hunter2@host cmd", "\"URL=\"…", 127),
-        (too_long_for_a_name.as_str(), "\"KEY=\"…", 126),
+        ("a | b", "\"a\"", 127),
+        ("a&&b", "\"a\"", 127),
+        ("mysql -phunter2", "\"mysql\"", 127),
+        ("/bin/echo hunter2", "\"/bin/echo\"", 127),
+        ("./missing hunter2 >/dev/null", "\"./missing\"", 127),
+        ("FOO=hunter2", "\"FOO=\"", 127),
+        ("URL=redis://:hunter2@host cmd", "\"URL=\"", 127),
+        (too_long_for_a_name.as_str(), "\"KEY=\"", 126),
     ] {
         for call in calls() {
             let ran = call.args(["--", code, "true"]).run().code(exit_code);
-            let ran = ran.mentions(&[&format!("cannot run {shown}: "), ADVICE]);
+            let ran = ran.mentions(&[&format!("whose name begins with {shown}: "), ADVICE]);
             assert!(ran.stdout.contains(r#""outcome":"not_started""#), "{ran:?}");
             assert!(!ran.stdout.contains("hunter2"), "{ran:?}");
             assert!(!ran.stderr.contains("hunter2"), "{ran:?}");
