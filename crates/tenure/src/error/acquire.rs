@@ -228,8 +228,10 @@ impl AcquireError {
 /// What to try, depending on whether the holder's key has a TTL.
 const fn end(ttl_left: TtlLeft, is_own: bool) -> &'static str {
     match ttl_left {
+        // The holder is usually another task, or an earlier batch of orders.
         _ if is_own => {
-            "a lock is not re-entrant, so if the caller holds it, pass its lease on; else wait longer"
+            "wait longer, or if the caller is the holder, pass its lease on, since a lock is not \
+             re-entrant"
         }
         TtlLeft::Ends(_) => "wait longer, or find out what the holder does",
         TtlLeft::Never => {
