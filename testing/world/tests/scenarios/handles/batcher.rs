@@ -160,6 +160,129 @@ fn a_full_batch_takes_no_more_orders() {
     }
 }
 
+/// Orders that wait behind another client's guard.
+struct Rush {
+    server: Server,
+    shop: Shop,
+    calls: HashMap<char, Call>,
+    _rival: Client,
+}
+
+impl Rush {
+    /// Submits an order for each letter, in batches of three. The buyers in `gone` hang up, and then
+    /// the first batch is granted.
+    fn begin(world: &World, letters: &str, gone: &str, step: Step) -> Self {
+        let server = world.server();
+        let shop = Shop::open(world, "alice", &server.url(), Some(3));
+        let (bob, guard) = rival(world, &server.url());
+        let mut calls = HashMap::new();
+        for id in letters.chars() {
+            calls.insert(id, shop.order(&id.to_string(), step));
+            world.advance(MOMENT);
+        }
+        let mut rush = Self { server, shop, calls, _rival: bob };
+        rush.hang_up(world, gone);
+        drop(guard);
+        world.advance(MOMENT);
+        rush
+    }
+
+    fn hang_up(&mut self, world: &World, letters: &str) {
+        for id in letters.chars() {
+            self.calls.remove(&id).unwrap().cancel();
+        }
+        world.advance(MOMENT);
+    }
+
+    fn serves_all(&mut self, world: &World) {
+        for (id, call) in self.calls.drain() {
+            assert_eq!(world.finish(call).unwrap(), id.to_string());
+        }
+    }
+}
+
+#[test]
+fn a_granted_batch_fills_its_vacant_seats_and_cancels_the_batches_that_it_empties() {
+    let world = World::new();
+    let mut rush = Rush::begin(&world, "abcdefghi", "bcef", Step::Sleep(ms(100)));
+    assert_eq!(rush.server.waiters("k").len(), 1);
+
+    rush.serves_all(&world);
+    assert_eq!(rush.shop.batches(), ["a d g", "h i"]);
+}
+
+#[test]
+fn no_seat_is_filled_with_an_id_that_the_batch_has() {
+    let world = World::new();
+    let shop = Shop::open(&world, "alice", &world.server().url(), Some(3));
+    let ids = ["a", "a", "b", "b", "c", "d"];
+    let calls = ids.map(|id| shop.order(id, Step::Sleep(MOMENT)));
+
+    assert_eq!(calls.map(|call| world.finish(call).unwrap()), ids);
+    assert_eq!(shop.batches(), ["a b c", "b d a"]);
+}
+
+#[test]
+fn a_moved_order_is_a_caller_of_its_new_batch_only() {
+    let world = World::new();
+    let mut rush = Rush::begin(&world, "abcdef", "bc", Step::Sleep(ms(100)));
+    // The only original caller leaves, and so does one from the batch of "f".
+    rush.hang_up(&world, "ad");
+
+    rush.serves_all(&world);
+    assert_eq!(rush.shop.batches(), ["a d e", "f"]);
+}
+
+#[test]
+fn the_last_moved_caller_to_leave_cancels_the_work() {
+    let world = World::new();
+    let mut rush = Rush::begin(&world, "abcd", "bc", Step::Sleep(LONG));
+    assert_eq!(rush.shop.batches(), ["a d"]);
+    rush.hang_up(&world, "a");
+    assert!(rush.server.exists("k"));
+
+    rush.hang_up(&world, "d");
+    assert!(!rush.server.exists("k"));
+}
+
+#[test]
+fn a_repeated_id_keeps_its_whole_wait_in_an_older_batch_that_is_unavailable() {
+    let world = World::new();
+    let frozen = world.server();
+    frozen.freeze();
+    let alice = world.client("alice", &frozen.url());
+    let bob = world.client("bob", &world.server().url());
+    let unavailable = alice.lock("k");
+    // Only the second batch gets its lock, so it overtakes the first.
+    let locks = RefCell::new(vec![bob.lock("k"), unavailable.clone()]);
+    let lock_of = move |(): &()| locks.borrow_mut().pop().unwrap_or_else(|| unavailable.clone());
+    let (sales, worker) = Batcher::pair(lock_of, echo, WAIT, 2, sleep).unwrap();
+    alice.start(worker);
+    let order = |id: &'static str| {
+        let sales = sales.clone();
+        alice.start(async move { sales.submit((), id, ()).await })
+    };
+    let _older = ["a", "b"].map(order);
+    world.advance(WAIT / 2);
+    let deadline = world.now() + WAIT;
+    let [first, repeated] = ["z", "z"].map(order);
+
+    assert_eq!(world.finish(first).unwrap(), "z");
+    assert_eq!(kind_of(&world, repeated), Some(ErrorKind::Unavailable));
+    assert_eq!(world.now(), deadline);
+}
+
+#[test]
+fn an_order_behind_its_own_process_is_first_told_to_wait_longer() {
+    let world = World::new();
+    let (_, shop) = shop_at_server(&world);
+    let _first = shop.order("a", Step::Sleep(WAIT * 2));
+    world.advance(MOMENT);
+
+    let error = world.finish(shop.order("b", Step::Nothing)).unwrap_err().to_string();
+    assert!(error.contains("this client itself") && error.contains("; wait longer, or"), "{error}");
+}
+
 #[test]
 fn bad_settings_are_refused_at_once() {
     let world = World::new();

@@ -1,13 +1,14 @@
 //! One hold of a lock for all orders that wait for it in this process.
 //!
-//! A batch of orders is one ordinary acquisition, so this file needs only the public API.
+//! A batch of orders is one ordinary acquisition, so this module needs only the public API.
+
+mod state;
 
 use std::{
     collections::{BTreeMap, HashMap},
     fmt,
     future::poll_fn,
     hash::Hash,
-    mem,
     panic::{AssertUnwindSafe, catch_unwind},
     pin::pin,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
@@ -23,6 +24,7 @@ use futures_util::{
 use tenure_core::Shown;
 use tokio::sync::{mpsc, oneshot};
 
+use self::state::{Answer, Batch, Order, OrderNumber, State};
 use crate::{
     Lease, Lock,
     error::{BatchError, BoxError, ConfigError, ErrorKind, RunError, WorkError},
@@ -34,8 +36,11 @@ const DEFAULT_MAX_SIZE: usize = 100;
 /// Lets one hold of a lock serve all orders that wait for it in this process.
 ///
 /// `K` selects the lock, `V` is an order, and `R` is its result. Orders join a batch until it is
-/// granted or full, so a lone order waits for no others. Clones share their batches. A forked child
-/// needs a batcher of its own. In the repository, `docs/flash-sales.md` has complete recipes.
+/// granted or full, so a lone order waits for no others. At its grant, a batch fills its vacant
+/// seats with orders from the other waiting batches of its key.
+///
+/// Clones share their batches. A forked child needs a batcher of its own. In the repository,
+/// `docs/flash-sales.md` has complete recipes.
 ///
 /// ```
 /// # use std::collections::HashMap;
@@ -109,12 +114,7 @@ impl<K: Clone + Eq + Hash, V, R> Batcher<K, V, R> {
         if max_size == 0 {
             return Err(invalid("the batcher's max_size", max_size, "it must be at least 1"));
         }
-        let state = Arc::new(Mutex::new(State {
-            batches: BTreeMap::new(),
-            open: HashMap::new(),
-            last_number: 0,
-            has_worker: true,
-        }));
+        let state = Arc::new(Mutex::new(State::new(max_size)));
         let (wake, woken) = mpsc::channel(1);
         let worker = Worker { state: Arc::clone(&state), wait };
         let deadline = Arc::new(move || sleep(wait).map(drop).boxed());
@@ -144,7 +144,7 @@ impl<K: Clone + Eq + Hash, V, R> Batcher<K, V, R> {
             return Err(BatchError::Config(invalid("the ID", id, "give each order its own")));
         }
         let mut deadline = (self.deadline)();
-        let mut last_error = None;
+        let mut last_error: Option<BatchError> = None;
         loop {
             let (reply, answer) = oneshot::channel();
             let seat = self.join(key.clone(), Order { id: id.to_owned(), value: order, reply })?;
@@ -163,9 +163,11 @@ impl<K: Clone + Eq + Hash, V, R> Batcher<K, V, R> {
             };
             let may_rejoin = match error.kind() {
                 Some(ErrorKind::Busy) => true,
-                // Only the first batch can time out before this call does. A later one has failed
-                // without waiting, so more tries would spin.
-                Some(ErrorKind::Unavailable) => last_error.is_none(),
+                // An older batch can time out before this call does. But if two batches in a row
+                // are unavailable, the lock is failing without a wait, so more tries would spin.
+                Some(ErrorKind::Unavailable) => {
+                    last_error.and_then(|last| last.kind()) != Some(ErrorKind::Unavailable)
+                }
                 _ => false,
             };
             if is_late || !may_rejoin {
@@ -181,23 +183,13 @@ impl<K: Clone + Eq + Hash, V, R> Batcher<K, V, R> {
         if !state.has_worker {
             return Err(BatchError::NoWorker);
         }
-        state.last_number += 1;
-        let number = state.last_number;
-        if let Some(&open) = state.open.get(&key)
-            && let Some(batch) = state.batches.get_mut(&open)
-            && batch.waiting.len() < self.max_size
-        {
-            batch.waiting.insert(number, order);
-            batch.callers += 1;
-            return Ok(Seat { state: &self.state, batch: open, order: number });
-        }
-        state.open.insert(key.clone(), number);
-        let batch = Batch { key, waiting: [(number, order)].into(), callers: 1, abort: None };
-        state.batches.insert(number, batch);
+        let (number, has_begun_batch) = state.join(key, order);
         drop(state);
-        // If the channel is full, the worker is about to look anyway.
-        _ = self.wake.try_send(());
-        Ok(Seat { state: &self.state, batch: number, order: number })
+        if has_begun_batch {
+            // If the channel is full, the worker is about to look anyway.
+            _ = self.wake.try_send(());
+        }
+        Ok(Seat { state: &self.state, order: number })
     }
 }
 
@@ -218,69 +210,17 @@ impl<K, V, R> fmt::Debug for Batcher<K, V, R> {
     }
 }
 
-/// One mutex covers all of it, so an order is either taken or withdrawn, and never both.
-struct State<K, V, R> {
-    /// Each batch that has a caller, by the number of its first order.
-    batches: BTreeMap<u64, Batch<K, V, R>>,
-    /// The batch that the next order for a key may join.
-    open: HashMap<K, u64>,
-    last_number: u64,
-    has_worker: bool,
-}
-
-impl<K: Eq + Hash, V, R> State<K, V, R> {
-    /// Returns the waiting orders of a batch, and lets no more join.
-    fn seal(&mut self, number: u64) -> Vec<Order<V, R>> {
-        let Some(batch) = self.batches.get_mut(&number) else { return Vec::new() };
-        if self.open.get(&batch.key) == Some(&number) {
-            self.open.remove(&batch.key);
-        }
-        if self.open.is_empty() {
-            self.open.shrink_to_fit();
-        }
-        mem::take(&mut batch.waiting).into_values().collect()
-    }
-}
-
-struct Batch<K, V, R> {
-    key: K,
-    waiting: BTreeMap<u64, Order<V, R>>,
-    /// Those who still want an answer, whether their orders are waiting or taken.
-    callers: usize,
-    /// `None` until the worker begins the batch.
-    abort: Option<AbortHandle>,
-}
-
-struct Order<V, R> {
-    id: String,
-    value: V,
-    reply: oneshot::Sender<Answer<V, R>>,
-}
-
-impl<V, R> Order<V, R> {
-    fn refuse(self, error: BatchError) {
-        _ = self.reply.send(Answer::NotRun(self.value, error));
-    }
-}
-
-enum Answer<V, R> {
-    /// Returns the order, which may join another batch.
-    NotRun(V, BatchError),
-    Done(Result<R, BatchError>),
-}
-
-/// A caller's place in a batch.
+/// A caller's seat, in whichever batch has its order. Dropping the seat withdraws the order.
 struct Seat<'a, K: Eq + Hash, V, R> {
     state: &'a Mutex<State<K, V, R>>,
-    batch: u64,
-    order: u64,
+    order: OrderNumber,
 }
 
 impl<K: Eq + Hash, V, R> Seat<'_, K, V, R> {
     /// Takes the order back at its deadline, unless the caller must await the batch's answer.
     fn withdraw(&self, has_error: bool) -> Option<Order<V, R>> {
         let mut state = locked(self.state);
-        let batch = state.batches.get_mut(&self.batch)?;
+        let batch = state.batch_of(self.order)?;
         // A caller's first batch is about to time out too, and only it can tell busy from an outage.
         if !has_error && batch.abort.is_some() {
             return None;
@@ -292,20 +232,12 @@ impl<K: Eq + Hash, V, R> Seat<'_, K, V, R> {
 impl<K: Eq + Hash, V, R> Drop for Seat<'_, K, V, R> {
     fn drop(&mut self) {
         let mut state = locked(self.state);
-        let Some(batch) = state.batches.get_mut(&self.batch) else { return };
-        let order = batch.waiting.remove(&self.order);
-        batch.callers -= 1;
-        let mut deserted = None;
-        if batch.callers == 0 {
-            state.seal(self.batch);
-            deserted = state.batches.remove(&self.batch);
-        }
+        let (order, deserted) = state.leave(self.order);
         // The order's destructor is the user's code.
         drop(state);
         drop(order);
-        // The lock must see that a batch gives up, or under overload it serves only deserted ones.
-        if let Some(abort) = deserted.and_then(|batch| batch.abort) {
-            abort.abort();
+        if let Some(batch) = deserted {
+            batch.cancel();
         }
     }
 }
@@ -346,7 +278,7 @@ impl<K: Clone + Eq + Hash, V, R> Worker<K, V, R> {
 
     async fn serve<W>(
         &self,
-        number: u64,
+        number: OrderNumber,
         key: K,
         aborted: AbortRegistration,
         lock_of: &impl Fn(&K) -> Lock,
@@ -361,7 +293,7 @@ impl<K: Clone + Eq + Hash, V, R> Worker<K, V, R> {
             let lock = lock_of(&key).max_wait(self.wait);
             let ran = lock.run_fallible(|lease| async {
                 let mut orders = Vec::new();
-                for order in self.seal(number) {
+                for order in self.fill_and_seal(number) {
                     if taken.contains_key(&order.id) {
                         order.refuse(BatchError::Repeated);
                         continue;
@@ -386,7 +318,8 @@ impl<K: Clone + Eq + Hash, V, R> Worker<K, V, R> {
                 BatchError::Work(Arc::new(error))
             }
         };
-        for order in self.seal(number) {
+        let refused = locked(&self.state).seal(number);
+        for order in refused {
             order.refuse(error.clone());
         }
         for (id, reply) in taken {
@@ -394,18 +327,20 @@ impl<K: Clone + Eq + Hash, V, R> Worker<K, V, R> {
         }
     }
 
-    fn seal(&self, number: u64) -> Vec<Order<V, R>> {
-        locked(&self.state).seal(number)
+    /// Returns the orders of a granted batch, with those that fill its vacant seats.
+    fn fill_and_seal(&self, number: OrderNumber) -> Vec<Order<V, R>> {
+        let mut state = locked(&self.state);
+        let emptied = state.fill(number);
+        let orders = state.seal(number);
+        drop(state);
+        emptied.into_iter().for_each(Batch::cancel);
+        orders
     }
 }
 
 impl<K, V, R> Drop for Worker<K, V, R> {
     fn drop(&mut self) {
-        let mut state = locked(&self.state);
-        state.has_worker = false;
-        state.open = HashMap::new();
-        let batches = mem::take(&mut state.batches);
-        drop(state);
+        let batches = locked(&self.state).close();
         for order in batches.into_values().flat_map(|batch| batch.waiting.into_values()) {
             order.refuse(BatchError::NoWorker);
         }
