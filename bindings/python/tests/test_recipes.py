@@ -157,7 +157,9 @@ async def test_the_recipe_for_asyncio_stores_each_sale_that_it_confirms(aio, r):
 def flash_sale():
     """The functions of the page on flash sales, with a spy that sees each batch."""
     page = {}
-    exec("\n".join(snippets("docs/flash-sales.md")), page)
+    # The handler's counter can be registered only once in a process.
+    recipes = [code for code in snippets("docs/flash-sales.md") if "FastAPI" not in code]
+    exec("\n".join(recipes), page)
     page["decide"] = Mock(wraps=page["decide"])
     return SimpleNamespace(**page)
 
