@@ -41,10 +41,23 @@ class ScriptedLock(tenure.asyncio.Lock):
         finally:
             timer.cancel()
             self.queue.remove(turn)
+            # Otherwise this frame and the error of the turn would form a cycle.
+            turn = None
         yield None
 
-    def grant(self):
-        self.queue[0].set_result(None)
+    def grant(self, position=0):
+        self.queue[position].set_result(None)
+
+
+class LateLock(ScriptedLock):
+    """Grants a cancelled acquisition, as if that grant had already been on its way."""
+
+    @contextlib.asynccontextmanager
+    async def acquire(self, *, wait):
+        with contextlib.suppress(asyncio.CancelledError):
+            async with super().acquire(wait=wait):
+                pass
+        yield None
 
 
 class Sale:
@@ -67,12 +80,26 @@ class Sale:
         await settle()
         return call
 
+    async def line_up(self, *batches):
+        """Makes one waiting batch of each text, and returns the calls. Each letter is an ID.
+
+        Each text must fill its batch. A dot is a caller who then leaves, so its seat is vacant.
+        """
+        calls = [(letter, await self.submit(letter)) for letter in "".join(batches)]
+        await cancel(*(call for letter, call in calls if letter == "."))
+        assert len(self.lock.queue) == len(batches)
+        return [call for letter, call in calls if letter != "."]
+
+    def served(self):
+        """The IDs of each batch that the work has got."""
+        return ["".join(batch) for batch in self.batches]
+
     async def advance(self, seconds):
         self.now += seconds
         await settle()
 
-    async def grant(self):
-        self.lock.grant()
+    async def grant(self, position=0):
+        self.lock.grant(position)
         await settle()
 
 
@@ -90,6 +117,12 @@ async def settle():
         await asyncio.sleep(0)
 
 
+async def cancel(*calls):
+    for call in calls:
+        call.cancel()
+    await settle()
+
+
 async def echo(guard, key, orders):
     return dict(reversed(orders.items()))
 
@@ -97,6 +130,13 @@ async def echo(guard, key, orders):
 async def outcomes(batcher, key, ids="ab"):
     calls = [batcher.submit(key, order_id, 1) for order_id in ids]
     return await asyncio.gather(*calls, return_exceptions=True)
+
+
+@pytest.fixture
+def no_cycle_collector():
+    gc.disable()
+    yield
+    gc.enable()
 
 
 @pytest.fixture
@@ -176,6 +216,140 @@ async def test_a_lock_that_is_unavailable_at_once_is_not_tried_in_a_loop():
         sale.lock.queue[0].set_exception(tenure.Unavailable("down"))
         await settle()
     assert type(call.exception()) is tenure.Unavailable
+
+
+async def test_only_the_second_unavailable_in_a_row_is_final():
+    sale = Sale()
+    call = await sale.submit("a")
+    for kind in [tenure.Busy, tenure.Unavailable, tenure.Busy, *[tenure.Unavailable] * 2]:
+        assert not call.done()
+        sale.lock.queue[0].set_exception(kind("early"))
+        await settle()
+    assert type(call.exception()) is tenure.Unavailable
+    assert sale.lock.queue == []
+
+
+async def test_a_repeated_id_keeps_its_whole_wait_in_an_older_batch():
+    sale = Sale(max_size=2)
+    sale.lock.error = tenure.Unavailable
+    _, older = await sale.line_up("ab")
+    await sale.advance(1)
+    await sale.submit("z")
+    repeated = await sale.submit("z")
+    await sale.grant(1)
+    assert sale.served() == ["za"]
+    assert len(sale.lock.queue) == 1
+    await sale.advance(WAIT - 1)
+    assert type(older.exception()) is tenure.Unavailable
+    assert not repeated.done()
+    await sale.advance(1)
+    assert type(repeated.exception()) is tenure.Unavailable
+
+
+@pytest.mark.parametrize(
+    ("batches", "granted", "served"),
+    [
+        pytest.param(["a....", "b....", "c....", "d....", "e...."], 2, ["cdeba"], id="order"),
+        pytest.param(["ab.", "c..", "def"], 1, ["cde", "abf"], id="size"),
+        pytest.param(["abc", "def"], 0, ["abc", "def"], id="full"),
+        pytest.param(["a...", "abb.", "bc.."], 0, ["abc", "ab", "b"], id="no ID twice"),
+        pytest.param(["aaa", "bcd"], 0, ["abc", "da", "a"], id="a repeated ID has no seat"),
+    ],
+)
+async def test_a_granted_batch_fills_its_vacant_seats(batches, granted, served):
+    sale = Sale(max_size=len(batches[0]))
+    calls = await sale.line_up(*batches)
+    await sale.grant(granted)
+    while sale.lock.queue:
+        await sale.grant()
+    assert sale.served() == served
+    assert [call.result() for call in calls] == [1] * len(calls)
+
+
+async def test_a_batch_takes_no_orders_of_another_key():
+    sale = Sale()
+    await sale.submit("a", key="tea")
+    await sale.submit("b", key="rice")
+    await sale.grant()
+    assert sale.served() == ["a"]
+
+
+async def test_an_emptied_batch_leaves_the_queue(aio, rival, server, key):
+    go_on = asyncio.Event()
+
+    async def work(guard, key, orders):
+        await go_on.wait()
+        return dict.fromkeys(orders, len(orders))
+
+    batcher = Batcher(aio.lock, work, wait=10 * PATIENCE, max_size=2)
+    with rival.lock(key).acquire():
+        leaving, *calls = [asyncio.create_task(batcher.submit(key, letter, 1)) for letter in "abc"]
+        await eventually(lambda: len(server.waiters(key)) == 2)
+        await cancel(leaving)
+    await eventually(lambda: not server.waiters(key))
+    go_on.set()
+    assert await asyncio.gather(*calls) == [2, 2]
+
+
+async def test_a_cancelled_batch_takes_nothing():
+    sale = Sale(max_size=2)
+    sale.lock = LateLock()
+    leaving, staying = await sale.line_up("a.", "b.")
+    await cancel(leaving)
+    assert sale.served() == []
+    await sale.grant()
+    assert staying.result() == 1
+
+
+async def test_a_caller_that_is_cancelled_at_the_grant_gets_no_seat():
+    sale = Sale(max_size=3)
+    calls = await sale.line_up("ab.", "cde")
+    # The batch takes its next step before the cancelled callers do.
+    sale.lock.grant()
+    await cancel(calls[1], calls[2])
+    assert sale.served() == ["ade"]
+    assert sale.lock.queue == []
+
+
+async def test_the_work_goes_on_for_a_moved_order_alone():
+    sale = Sale(max_size=2)
+    sale.work = lambda guard, key, orders: asyncio.sleep(1, orders)
+    original, moved, left_behind = await sale.line_up("a.", "bc")
+    await sale.grant()
+    await cancel(original, left_behind)
+    # The moved order no longer keeps its old batch waiting.
+    assert sale.lock.queue == []
+    await sale.advance(1)
+    assert moved.result() == 1
+
+
+async def test_the_work_is_cancelled_when_the_moved_callers_leave_too():
+    sale = Sale(max_size=2)
+    working = asyncio.get_running_loop().create_future()
+    sale.work = lambda *_: working
+    original, moved, _ = await sale.line_up("a.", "bc")
+    await sale.grant()
+    await cancel(original)
+    assert not working.cancelled()
+    await cancel(moved)
+    assert working.cancelled()
+    assert len(sale.lock.queue) == 1
+
+
+async def test_the_wait_never_ends_an_order_that_was_moved():
+    sale = Sale(max_size=2)
+    sale.work = lambda guard, key, orders: asyncio.sleep(2 * WAIT, orders)
+    moved, left_behind = await sale.line_up("ab")
+    # This postpones the calls, which gives each a timer of its own.
+    sale.lock.queue[0].set_exception(tenure.Busy("early"))
+    await settle()
+    await sale.submit("c")
+    await sale.grant(1)
+    assert sale.served() == ["ca"]
+    await sale.advance(WAIT)
+    assert type(left_behind.exception()) is tenure.Busy
+    await sale.advance(WAIT)
+    assert moved.result() == 1
 
 
 async def test_results_are_matched_by_id_and_a_repeated_id_waits_for_the_next_batch():
@@ -261,8 +435,28 @@ async def test_failed_work_runs_once_and_gives_each_caller_its_own_error(memory,
     for error in [first, second]:
         assert type(error) is kind
         assert type(error.__cause__) is raised
+        assert ("may have been stored" in str(error)) == (kind is BatchError)
         rebuilt = pickle.loads(pickle.dumps(error))
         assert (type(rebuilt), str(rebuilt)) == (kind, str(error))
+
+
+@pytest.mark.parametrize(
+    ("lock_of", "cause"),
+    [
+        pytest.param(lambda client, _: client.lock_all(["a", "b"]), TypeError, id="a set"),
+        pytest.param(lambda _, blocking: blocking.lock("a"), TypeError, id="a blocking lock"),
+        pytest.param(lambda *_: None, TypeError, id="no lock"),
+        pytest.param(lambda *_: {}["a"], KeyError, id="an error"),
+    ],
+)
+async def test_a_failure_before_the_work_says_that_the_order_was_not_run(
+    memory, blocking, lock_of, cause
+):
+    batcher = Batcher(lambda _: lock_of(memory, blocking), echo, wait=PATIENCE)
+    with pytest.raises(BatchError, match="this order was not run") as caught:
+        await batcher.submit("stock", "a", 1)
+    assert "stored" not in str(caught.value)
+    assert type(caught.value.__cause__) is cause
 
 
 async def test_callers_share_no_error_of_the_lock():
@@ -333,6 +527,39 @@ async def test_memory_is_bounded_by_the_wait_while_nothing_is_granted():
     gc.collect()
     assert 0 < len(orders) <= WAIT
     assert len(sale.lock.queue) <= WAIT
+
+
+@pytest.mark.usefixtures("no_cycle_collector")
+@pytest.mark.parametrize("ending", ["served", "failed", "cancelled", "busy"])
+async def test_finished_orders_and_idle_keys_need_no_cycle_collector(ending):
+    async def work(guard, key, orders):
+        if ending == "failed":
+            raise KeyError
+        return dict.fromkeys(orders)
+
+    async def buy(key, order_id):
+        order = Item()
+        alive.update([key, order])
+        with contextlib.suppress(tenure.Error, asyncio.CancelledError):
+            await batcher.submit(key, order_id, order)
+
+    sale = Sale()
+    batcher = Batcher(lambda _: sale.lock, work, wait=WAIT, max_size=2)
+    alive = weakref.WeakSet()
+    key = Item()
+    # At a grant, the second "a" is postponed and "b" is moved.
+    calls = [asyncio.create_task(buy(key, order_id)) for order_id in "aabc"]
+    del key
+    await settle()
+    assert len(alive) == 5
+    if ending == "cancelled":
+        await cancel(*calls)
+    if ending == "busy":
+        await sale.advance(WAIT)
+    while sale.lock.queue:
+        await sale.grant()
+    assert all(call.done() for call in calls)
+    assert len(alive) == 0
 
 
 async def test_idle_keys_leave_nothing():

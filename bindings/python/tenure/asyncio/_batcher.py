@@ -5,8 +5,9 @@ from __future__ import annotations
 import asyncio
 import contextvars
 import weakref
-from collections.abc import Awaitable, Callable, Hashable, Mapping
-from dataclasses import dataclass
+from collections import deque
+from collections.abc import Awaitable, Callable, Hashable, Iterator, Mapping
+from dataclasses import dataclass, field
 from typing import Generic, TypeVar
 
 from .. import _arguments
@@ -23,10 +24,15 @@ R = TypeVar("R")
 _KINDS_FROM_WORK = (Lost, Refused, Unavailable)
 _KINDS_FROM_LOCK = (*_KINDS_FROM_WORK, Busy, Closed, Invalid)
 
+# How the message of a `BatchError` ends, if the work has got the order and if it has not.
+_PERHAPS_STORED = "this order may have been stored; see __cause__, and retry only with the same ID"
+_NOT_RUN = "this order was not run; see __cause__"
+
 
 class BatchError(Error):
-    """A batch has failed, perhaps over another order. This order may have been stored.
+    """A batch has failed, perhaps over another order.
 
+    This order may have been stored, unless the batch failed before its work began.
     ``__cause__`` is the original error, if there is one. All callers of the batch see that same
     object, so do not change or raise it.
     """
@@ -44,6 +50,7 @@ class Batcher(Generic[K, T, R]):
         is_sold = await sales.submit(7, order_id, quantity)
 
     A batch is one ordinary acquisition, which orders join until it is granted or full.
+    At its grant, it fills its vacant seats from the other batches that wait for the same key.
     Create one batcher and share it. Each event loop has its own batches.
 
     Args:
@@ -73,9 +80,11 @@ class Batcher(Generic[K, T, R]):
         self._work = work
         self._wait = _positive_wait(wait)
         self._max_size = _arguments.whole("max_size", max_size, least=1)
-        # The batches that orders can join. Weak, so that those of a closed loop can be collected.
-        self._open: weakref.WeakValueDictionary[tuple[asyncio.AbstractEventLoop, K], _Batch[T, R]]
-        self._open = weakref.WeakValueDictionary()
+        # The waiting batches of each loop and key, oldest first. Only its batches keep a queue
+        # alive, so idle keys and closed loops leave nothing here.
+        self._queues: weakref.WeakValueDictionary[
+            tuple[asyncio.AbstractEventLoop, K], deque[_Batch[T, R]]
+        ] = weakref.WeakValueDictionary()
 
     async def submit(self, key: K, order_id: str, order: T) -> R:
         """Adds an order to the next batch for this key, and returns its result.
@@ -93,64 +102,46 @@ class Batcher(Generic[K, T, R]):
             Busy: This call was not run. Another one with its ID may have been.
             Unavailable: Too few servers answered. The order may have been stored.
             Lost: The lease has ended. The order may have been stored.
-            BatchError: ``work`` or ``lock_of`` has failed, or there is no result for this ID.
+            BatchError: ``work`` has failed or has no result for this ID, and the order may have
+                been stored. Or ``lock_of`` has failed, and this call was not run.
             Invalid: The lock has a bad key or option, and this call was not run.
             Closed: The client is closed, and this call was not run.
         """
         _arguments.text("order_id", order_id)
         loop = asyncio.get_running_loop()
-        deadline = loop.time() + self._wait
-        last_error: Error | None = None
-        while True:
-            call: _Call[T, R] = _Call(order_id, order, loop.create_future(), last_error)
-            batch = self._join(loop, key, call)
-            # The first batch began no later than this call, so the lock ends that wait in time.
-            # Only the lock can tell whether it was busy or unavailable.
-            timer = None
-            if last_error is not None:
-                timer = loop.call_at(deadline, batch.time_out, call, last_error)
-            try:
-                reply = await call.reply
-            finally:
-                if timer is not None:
-                    timer.cancel()
-                self._leave(key, batch, call)
-            if not isinstance(reply, _Deferred):
-                return reply
-            last_error = reply.error
-            if loop.time() >= deadline:
-                raise last_error
+        call: _Call[T, R] = _Call(order_id, order, loop.time() + self._wait, loop.create_future())
+        self._join(loop, key, call)
+        try:
+            return await call.reply
+        finally:
+            call.leave()
+            # An error's traceback has this frame, and the call has the error. Break that cycle.
+            del call
 
-    def _join(self, loop: asyncio.AbstractEventLoop, key: K, call: _Call[T, R]) -> _Batch[T, R]:
-        joinable = self._open.get((loop, key))
-        if joinable is not None and len(joinable.waiting) < self._max_size:
-            joinable.add(call)
-            return joinable
-        batch: _Batch[T, R] = _Batch(loop)
+    def _join(self, loop: asyncio.AbstractEventLoop, key: K, call: _Call[T, R]) -> None:
+        """Adds the call to the key's last waiting batch, or to a new one if that is full."""
+        queue = self._queues.setdefault((loop, key), deque())
+        if queue and len(queue[-1].waiting) < self._max_size:
+            queue[-1].add(call)
+            return
+        batch: _Batch[T, R] = _Batch(loop, queue)
         # Before the task exists, since an eager one may be granted the lock at once.
         batch.add(call)
-        self._open[loop, key] = batch
+        queue.append(batch)
         batch.task = contextvars.Context().run(loop.create_task, self._run(key, batch))
         # Unlike `finally`, this also runs if the task is cancelled before its first step.
-        batch.task.add_done_callback(lambda _: self._finish(key, batch))
-        return batch
+        batch.task.add_done_callback(lambda task: self._finish(key, batch, task))
 
-    def _leave(self, key: K, batch: _Batch[T, R], call: _Call[T, R]) -> None:
-        batch.waiting.pop(call, None)
-        batch.callers -= 1
-        if batch.callers == 0 and not batch.loop.is_closed():
-            # The lock notices an overload only if it sees that callers give up.
-            self._seal(key, batch)
-            batch.task.cancel()
-
-    def _seal(self, key: K, batch: _Batch[T, R]) -> list[_Call[T, R]]:
-        """Closes the batch to new orders, and removes and returns the calls that still wait."""
-        if self._open.get((batch.loop, key)) is batch:
-            del self._open[batch.loop, key]
-        # A cancelled caller leaves only at its next step, but its reply is done at once.
-        calls = [call for call in batch.waiting if not call.reply.done()]
-        batch.waiting.clear()
-        return calls
+    def _postpone(self, key: K, call: _Call[T, R], error: Error) -> None:
+        """Moves the call to the next batch. At its deadline, the call gets this error."""
+        loop = call.batch.loop
+        if loop.time() >= call.deadline:
+            call.reply.set_exception(error)
+            return
+        call.leave()
+        call.was_unavailable = isinstance(error, Unavailable)
+        call.timer = loop.call_at(call.deadline, call.time_out, error)
+        self._join(loop, key, call)
 
     async def _run(self, key: K, batch: _Batch[T, R]) -> dict[str, R]:
         lock = self._lock_of(key)
@@ -158,13 +149,8 @@ class Batcher(Generic[K, T, R]):
         if not isinstance(lock, Lock):
             raise TypeError("lock_of: it must return a tenure.asyncio.Lock")
         async with lock.acquire(wait=self._wait) as guard:
-            for call in self._seal(key, batch):
-                if call.order_id in batch.taken:
-                    busy = Busy("another call with this order's ID had the lock; submit it again")
-                    busy.key = lock.key
-                    call.reply.set_result(_Deferred(busy))
-                else:
-                    batch.taken[call.order_id] = call
+            batch.fill(self._max_size)
+            self._take(key, batch, lock)
             if not batch.taken:
                 return {}
             orders = {order_id: call.order for order_id, call in batch.taken.items()}
@@ -174,66 +160,143 @@ class Batcher(Generic[K, T, R]):
             # The work may reuse its mapping for the next batch.
             return {order_id: results[order_id] for order_id in batch.taken if order_id in results}
 
-    def _finish(self, key: K, batch: _Batch[T, R]) -> None:
-        error = asyncio.CancelledError() if batch.task.cancelled() else batch.task.exception()
+    def _take(self, key: K, batch: _Batch[T, R], lock: Lock) -> None:
+        """Takes the first call of each ID for the work, and postpones the others."""
+        for call in batch.seal():
+            if call.order_id in batch.taken:
+                busy = Busy("another call with this order's ID had the lock; submit it again")
+                busy.key = lock.key
+                self._postpone(key, call, busy)
+            else:
+                batch.taken[call.order_id] = call
+
+    def _finish(self, key: K, batch: _Batch[T, R], task: asyncio.Task[dict[str, R]]) -> None:
+        """Answers or postpones each call of a batch whose task has ended."""
+        # The traceback of the task's error has the batch, so a reference back would be a cycle.
+        batch.task = None
+        error = asyncio.CancelledError() if task.cancelled() else task.exception()
         if error is not None:
-            for call in self._seal(key, batch):
-                call.turn_away(_own_error(error, _KINDS_FROM_LOCK))
+            for call in batch.seal():
+                self._turn_away(key, call, _own_error(error, _KINDS_FROM_LOCK, _NOT_RUN))
         for order_id, call in batch.taken.items():
             if call.reply.done():
                 continue
             if error is not None:
-                call.reply.set_exception(_own_error(error, _KINDS_FROM_WORK))
-            elif order_id in batch.task.result():
-                call.reply.set_result(batch.task.result()[order_id])
+                call.reply.set_exception(_own_error(error, _KINDS_FROM_WORK, _PERHAPS_STORED))
+            elif order_id in task.result():
+                call.reply.set_result(task.result()[order_id])
             else:
                 message = "the work returned no result for this order, which may have been stored"
                 call.reply.set_exception(BatchError(f"{message}; return one for each ID"))
+        batch.taken.clear()
 
-
-@dataclass
-class _Deferred:
-    """Tells a caller to join the next batch, and what to raise at its deadline."""
-
-    error: Error
+    def _turn_away(self, key: K, call: _Call[T, R], error: Error) -> None:
+        """Postpones or fails a call whose batch did not get the lock."""
+        # One batch may be older than the call, and time out first. If the next one is unavailable
+        # too, the lock has given up early, and to join again would spin.
+        if isinstance(error, Busy) or (isinstance(error, Unavailable) and not call.was_unavailable):
+            self._postpone(key, call, error)
+        else:
+            call.reply.set_exception(error)
 
 
 @dataclass(eq=False)
 class _Call(Generic[T, R]):
-    """A caller's place in one batch."""
+    """One call of `submit`."""
 
     order_id: str
     order: T
-    reply: asyncio.Future[R | _Deferred]
-    last_error: Error | None
+    # The end of the call's wait, on the loop's clock.
+    deadline: float
+    # A cancelled caller leaves its batch only at its next step, but its reply is done at once.
+    reply: asyncio.Future[R]
+    # The one batch that counts this call among its callers.
+    batch: _Batch[T, R] = field(init=False)
+    # Ends the wait of a postponed call. The first batch began no later than the call, so the lock
+    # ends that wait in time, and only the lock can tell whether it was busy or unavailable.
+    timer: asyncio.TimerHandle | None = None
+    # Whether the call's previous batch ended with `Unavailable`.
+    was_unavailable: bool = False
 
-    def turn_away(self, error: Error) -> None:
-        # Only the first batch can time out before its caller does. If a later one is unavailable,
-        # the lock has given up early, and to join again would spin.
-        if isinstance(error, Busy) or (isinstance(error, Unavailable) and self.last_error is None):
-            self.reply.set_result(_Deferred(error))
-        else:
+    def leave(self) -> None:
+        """Stops the call's timer, and takes the call out of its batch."""
+        if self.timer is not None:
+            self.timer.cancel()
+            self.timer = None
+        self.batch.remove(self)
+
+    def time_out(self, error: Error) -> None:
+        """Fails the call, unless the work has its order."""
+        if self in self.batch.waiting and not self.reply.done():
             self.reply.set_exception(error)
 
 
 class _Batch(Generic[T, R]):
-    # While it waits for the lock or holds it, the loop also keeps it alive.
-    task: asyncio.Task[dict[str, R]]
+    """One acquisition of the lock, and the calls that it serves."""
 
-    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
+    def __init__(self, loop: asyncio.AbstractEventLoop, queue: deque[_Batch[T, R]]) -> None:
         self.loop = loop
+        # The waiting batches of the key, oldest first. This batch is among them until it is sealed.
+        self.queue = queue
+        # Acquires the lock and runs the work. `None` once it has ended.
+        self.task: asyncio.Task[dict[str, R]] | None = None
+        # How many calls still want an answer, whether they are waiting or taken.
         self.callers = 0
         # A set in the order of arrival.
         self.waiting: dict[_Call[T, R], None] = {}
         self.taken: dict[str, _Call[T, R]] = {}
 
     def add(self, call: _Call[T, R]) -> None:
+        call.batch = self
         self.waiting[call] = None
         self.callers += 1
 
-    def time_out(self, call: _Call[T, R], error: Error) -> None:
-        if call in self.waiting and not call.reply.done():
-            call.reply.set_exception(error)
+    def remove(self, call: _Call[T, R]) -> None:
+        self.waiting.pop(call, None)
+        self.callers -= 1
+        # Cancel a batch that all its callers have left. Otherwise an overloaded lock would serve
+        # only such batches.
+        if self.callers == 0 and self.task is not None and not self.loop.is_closed():
+            self.seal()
+            self.task.cancel()
+
+    def fill(self, max_size: int) -> None:
+        """Moves calls with new IDs here from other batches, until there are `max_size` IDs."""
+        # A cancelled batch has left the queue, and would take the calls down with it.
+        if self not in self.queue:
+            return
+        ids = {call.order_id for call in self._live_calls()}
+        for call in self._calls_of_other_batches():
+            if len(ids) == max_size:
+                return
+            if call.order_id not in ids:
+                ids.add(call.order_id)
+                call.leave()
+                self.add(call)
+
+    def seal(self) -> list[_Call[T, R]]:
+        """Closes the batch to new orders, and removes and returns the calls that still wait."""
+        if self in self.queue:
+            self.queue.remove(self)
+        calls = self._live_calls()
+        self.waiting.clear()
+        return calls
+
+    def _live_calls(self) -> list[_Call[T, R]]:
+        """The waiting calls that are neither cancelled nor timed out."""
+        return [call for call in self.waiting if not call.reply.done()]
+
+    def _calls_of_other_batches(self) -> Iterator[_Call[T, R]]:
+        """Yields the calls of the later batches and then of the earlier ones, nearest first.
+
+        The earlier batches come last, since their callers may run out of time during the work.
+        """
+        batches = list(self.queue)
+        position = batches.index(self)
+        earlier = batches[:position]
+        later = batches[position + 1 :]
+        for batch in [*later, *reversed(earlier)]:
+            yield from batch._live_calls()
 
 
 def _positive_wait(wait: Seconds) -> float:
@@ -247,15 +310,12 @@ def _positive_wait(wait: Seconds) -> float:
     return seconds
 
 
-def _own_error(cause: BaseException, kinds: tuple[type[Error], ...]) -> Error:
+def _own_error(cause: BaseException, kinds: tuple[type[Error], ...], outcome: str) -> Error:
     """A new error for one caller: of the same kind if that is listed, or else a `BatchError`."""
     error: Error
     if not isinstance(cause, Error) or type(cause) not in kinds:
         # Without the cause's text, which may describe another customer's order.
-        error = BatchError(
-            f"the batch failed with {type(cause).__name__}, and this order may have been stored; "
-            "see __cause__, and retry only with the same ID"
-        )
+        error = BatchError(f"the batch failed with {type(cause).__name__}, and {outcome}")
     elif isinstance(cause, Lost):
         error = type(cause)(str(cause), cause.reason)
     elif isinstance(cause, Busy):
