@@ -18,8 +18,8 @@ export interface BatcherOptions {
 }
 
 /**
- * A batch has failed, perhaps over another order, and this order may have been stored. All callers
- * of the batch see the same `cause`, so do not change it.
+ * A batch has failed, perhaps over another order. This order may have been stored, unless the batch
+ * failed before its work began. All callers of the batch see the same `cause`, so do not change it.
  */
 export class BatchError extends Error {
   override name = "BatchError";
@@ -42,6 +42,8 @@ interface Call<Key, Order, Result> {
   batch?: Batch<Key, Order, Result>;
   /** Its first batch needs none: that began no later than the call, so the lock ends it in time. */
   timer?: NodeJS.Timeout;
+  /** Whether the call's previous batch ended with `unavailable`. */
+  wasUnavailable?: boolean;
 }
 
 interface Batch<Key, Order, Result> {
@@ -60,12 +62,19 @@ const MAX_WAIT = 2 ** 31 - 1;
 const CODES_FROM_WORK: ErrorCode[] = ["lost", "unavailable"];
 const CODES_FROM_LOCK: ErrorCode[] = [...CODES_FROM_WORK, "busy", "invalid", "closed"];
 
+/** How the message of a `BatchError` ends, if the work has got the order. */
+const PERHAPS_STORED =
+  "this order may have been stored; see the cause, and retry only with the same ID";
+/** How the message of a `BatchError` ends, if the work has not got the order. */
+const NOT_RUN = "this order was not run; see the cause";
+
 /** Created at load, since even the constructor may be called within a request. */
 const neutralContext = new AsyncResource("TenureBatch");
 
 /**
  * Serves many orders with one hold of a lock. A batch is one ordinary acquisition, which orders
- * join until it is granted or full. Create one batcher in each thread, and share it.
+ * join until it is granted or full. At its grant, it fills its vacant seats from the other batches
+ * that wait for the same key. Create one batcher in each thread, and share it.
  * @example
  * const lockOf = (sku) => client.lock(`{stock:${sku}}:lock`, { maxHold: 60_000 });
  * const sales = new Batcher(lockOf, sellAll, { wait: 5_000 });
@@ -76,8 +85,8 @@ export class Batcher<Key extends string | number, Order, Result> {
   readonly #work: Work<Key, Order, Result>;
   readonly #wait: number;
   readonly #maxSize: number;
-  /** The batches that orders can join. */
-  readonly #open = new Map<Key, Batch<Key, Order, Result>>();
+  /** The waiting batches of each key, oldest first. An idle key has no entry. */
+  readonly #queues = new Map<Key, Batch<Key, Order, Result>[]>();
 
   /**
    * @param lockOf Returns the lock for a key of `submit`. It must be exclusive.
@@ -107,7 +116,8 @@ export class Batcher<Key extends string | number, Order, Result> {
    * @example await sales.submit(7, orderId, quantity, { signal: request.signal });
    * @throws {TenureError} After `busy`, `invalid` or `closed`, this call was not run, though another
    * with its ID may have been. After `lost` or `unavailable`, the order may have been stored.
-   * @throws {BatchError} If `work` or `lockOf` fails, or there is no result for this ID.
+   * @throws {BatchError} If `work` fails or has no result for this ID, the order may have been
+   * stored. If `lockOf` fails, this call was not run.
    */
   async submit(
     key: Key,
@@ -138,16 +148,19 @@ export class Batcher<Key extends string | number, Order, Result> {
     }
   }
 
+  /** Adds the call to the key's last waiting batch, or to a new one if that is full. */
   #join(key: Key, call: Call<Key, Order, Result>): void {
-    const open = this.#open.get(key);
-    call.batch = open && open.waiting.size < this.#maxSize ? open : this.#begin(key);
+    const last = this.#queues.get(key)?.at(-1);
+    call.batch = last && last.waiting.size < this.#maxSize ? last : this.#begin(key);
     call.batch.waiting.add(call);
   }
 
   #begin(key: Key): Batch<Key, Order, Result> {
     const waiting = new Set<Call<Key, Order, Result>>();
     const batch = { key, waiting, cancellation: new AbortController() };
-    this.#open.set(key, batch);
+    const queue = this.#queues.get(key) ?? [];
+    queue.push(batch);
+    this.#queues.set(key, queue);
     // Deferred, so that the first call has joined, and `enterWith` cannot change the shared context.
     void neutralContext.runInAsyncScope(() => Promise.resolve().then(() => this.#run(batch)));
     return batch;
@@ -161,28 +174,71 @@ export class Batcher<Key extends string | number, Order, Result> {
       return;
     }
     this.#join(key, call);
+    call.wasUnavailable = hasCode(error, "unavailable");
     call.timer = setTimeout(() => this.#withdraw(call, error), Math.ceil(left));
   }
 
-  /** Does nothing if the work has the order. */
+  /** Rejects the call, unless the work has its order. */
   #withdraw(call: Call<Key, Order, Result>, reason: unknown): void {
-    const { batch } = call;
-    if (!batch?.waiting.delete(call)) {
-      return;
+    if (call.batch?.waiting.has(call)) {
+      call.reject(reason);
+      this.#leave(call.batch, call);
     }
+  }
+
+  /** Stops a waiting call's timer, and takes the call out of its batch. */
+  #leave(batch: Batch<Key, Order, Result>, call: Call<Key, Order, Result>): void {
     clearTimeout(call.timer);
-    call.reject(reason);
-    // The lock notices an overload only if it sees that callers give up.
+    batch.waiting.delete(call);
+    // Cancel a batch that all its callers have left. Otherwise an overloaded lock would serve only
+    // such batches.
     if (batch.waiting.size === 0) {
       this.#seal(batch);
       batch.cancellation.abort();
     }
   }
 
+  /** Moves calls with new IDs from other batches to a granted one, until it has `maxSize` IDs. */
+  #fill(batch: Batch<Key, Order, Result>): void {
+    const ids = new Set([...batch.waiting].map(({ id }) => id));
+    for (const other of this.#otherBatches(batch)) {
+      for (const call of other.waiting) {
+        if (ids.size === this.#maxSize) {
+          return;
+        }
+        if (!ids.has(call.id)) {
+          ids.add(call.id);
+          this.#leave(other, call);
+          call.batch = batch;
+          batch.waiting.add(call);
+        }
+      }
+    }
+  }
+
+  /**
+   * Returns the later batches of the key and then the earlier ones, nearest first. The earlier ones
+   * come last, since their callers may run out of time during the work.
+   */
+  #otherBatches(batch: Batch<Key, Order, Result>): Batch<Key, Order, Result>[] {
+    const queue = this.#queues.get(batch.key) ?? [];
+    const position = queue.indexOf(batch);
+    // A cancelled batch has left the queue, and must take no calls.
+    if (position === -1) {
+      return [];
+    }
+    const earlier = queue.slice(0, position);
+    const later = queue.slice(position + 1);
+    return [...later, ...earlier.reverse()];
+  }
+
   /** Closes the batch to new orders, and removes and returns the calls that still wait. */
   #seal(batch: Batch<Key, Order, Result>): Call<Key, Order, Result>[] {
-    if (this.#open.get(batch.key) === batch) {
-      this.#open.delete(batch.key);
+    const others = this.#queues.get(batch.key)?.filter((other) => other !== batch) ?? [];
+    if (others.length > 0) {
+      this.#queues.set(batch.key, others);
+    } else {
+      this.#queues.delete(batch.key);
     }
     const calls = [...batch.waiting];
     batch.waiting.clear();
@@ -212,6 +268,7 @@ export class Batcher<Key extends string | number, Order, Result> {
   async #run(batch: Batch<Key, Order, Result>): Promise<void> {
     let taken: Call<Key, Order, Result>[] = [];
     const serve = async (guard: Guard): Promise<Map<string, Result>> => {
+      this.#fill(batch);
       taken = this.#take(batch, guard);
       if (taken.length === 0) {
         return new Map();
@@ -239,15 +296,16 @@ export class Batcher<Key extends string | number, Order, Result> {
       }
     } catch (error) {
       for (const call of taken) {
-        call.reject(ownError(error, CODES_FROM_WORK));
+        call.reject(ownError(error, CODES_FROM_WORK, PERHAPS_STORED));
       }
       for (const call of this.#seal(batch)) {
-        // Only a call's first batch times out before the call does. If a later one is unavailable,
-        // the lock has given up early, and joining again would spin.
-        if (hasCode(error, "busy") || (hasCode(error, "unavailable") && !call.timer)) {
-          this.#postpone(batch.key, call, ownError(error, CODES_FROM_LOCK));
+        const own = ownError(error, CODES_FROM_LOCK, NOT_RUN);
+        // One batch may be older than the call, and time out first. If the next one is unavailable
+        // too, the lock has given up early, and joining again would spin.
+        if (hasCode(error, "busy") || (hasCode(error, "unavailable") && !call.wasUnavailable)) {
+          this.#postpone(batch.key, call, own);
         } else {
-          call.reject(ownError(error, CODES_FROM_LOCK));
+          call.reject(own);
         }
       }
     }
@@ -264,11 +322,10 @@ function checkedLock(lock: Lock | undefined): Lock {
 }
 
 /** A new error for one caller: with the same code if that is listed, or else a `BatchError`. */
-function ownError(cause: unknown, codes: ErrorCode[]): Error {
+function ownError(cause: unknown, codes: ErrorCode[], outcome: string): Error {
   if (cause instanceof TenureError && codes.includes(cause.code)) {
     return Object.assign(new TenureError(cause.code, cause.message, { cause }), cause);
   }
   // Without the cause's text, which may describe another customer's order.
-  const message = "the batch failed, and this order may have been stored";
-  return new BatchError(`${message}; see the cause, and retry only with the same ID`, { cause });
+  return new BatchError(`the batch failed, and ${outcome}`, { cause });
 }

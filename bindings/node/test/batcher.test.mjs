@@ -39,7 +39,7 @@ function over(client, work = echo, options = {}) {
 }
 
 /** A batcher on virtual time. The test grants or refuses each of its lock's `waits`. */
-function scripted(t, work = echo) {
+function scripted(t, work = echo, settings = {}) {
   let now = 0;
   t.mock.timers.enable({ apis: ["setTimeout"] });
   t.mock.method(performance, "now", () => now);
@@ -58,12 +58,30 @@ function scripted(t, work = echo) {
       return serve({ key });
     },
   });
-  return { ...recording(lockOf, work, { wait: WAIT }), waits, pass };
+  return { ...recording(lockOf, work, { wait: WAIT, ...settings }), waits, pass };
 }
 
 /** Submits an order for each letter, which is its ID. The order is the letter's position. */
 function submitAll(batcher, key, letters, options) {
   return [...letters].map((id, order) => batcher.submit(key, id, order, options));
+}
+
+/**
+ * Makes one waiting batch of each text, and returns the calls. Each letter is an ID and its order.
+ * Each text must fill its batch. A dot is a caller who then leaves, so its seat is vacant.
+ */
+function lineUp(batcher, texts) {
+  const leaving = new AbortController();
+  const calls = [];
+  for (const letter of texts.join("")) {
+    if (letter === ".") {
+      void rejection(batcher.submit("k", letter, letter, { signal: leaving.signal }));
+    } else {
+      calls.push(batcher.submit("k", letter, letter));
+    }
+  }
+  leaving.abort();
+  return calls;
 }
 
 function collected(references) {
@@ -195,6 +213,130 @@ test("a lock that gives up early is not asked in a loop", async (t) => {
   assert.equal((await call).code, "unavailable");
 });
 
+test("only the second unavailable in a row is final", async (t) => {
+  const { batcher, waits, pass } = scripted(t);
+  const call = rejection(batcher.submit("k", "a", 1));
+  const errors = [busy(), unavailable(), busy(), unavailable(), unavailable()];
+  for (const error of errors) {
+    await pass(0);
+    waits.at(-1).refuse(error);
+  }
+  assert.equal((await call).code, "unavailable");
+  assert.equal(waits.length, errors.length);
+});
+
+test("a repeated ID keeps its whole wait in an older batch", async (t) => {
+  const { batcher, batches, waits, pass } = scripted(t, echo, { maxSize: 2 });
+  const older = Promise.allSettled(lineUp(batcher, ["ab"]));
+  await pass(100);
+  const repeated = rejection(lineUp(batcher, ["zz"])[1]);
+  await pass(0);
+  waits[1].grant();
+  await pass(WAIT - 100);
+  assert.deepEqual(batches, ["za"]);
+  assert.equal(waits.length, 2);
+  waits[0].refuse(unavailable());
+  await older;
+  await pass(99);
+  assert.ok(await isPending(repeated));
+  await pass(1);
+  assert.equal((await repeated).code, "unavailable");
+});
+
+for (const [rule, texts, granted, served] of [
+  ["later batches first, nearest first", ["a....", "b....", "c....", "d....", "e...."], 2, "cdeba"],
+  ["up to its size", ["ab.", "c..", "def"], 1, "cde abf"],
+  ["unless it is full", ["abc", "def"], 0, "abc def"],
+  ["with no ID twice", ["a...", "abb.", "bc.."], 0, "abc ab b"],
+  ["and a repeated ID has no seat", ["aaa", "bcd"], 0, "abc da a"],
+]) {
+  test(`a granted batch fills its vacant seats, ${rule}`, async (t) => {
+    const { batcher, batches, waits, pass } = scripted(t, echo, { maxSize: texts[0].length });
+    const calls = lineUp(batcher, texts);
+    await pass(0);
+    waits[granted].grant();
+    for (const wait of waits) {
+      wait.grant();
+      await pass(0);
+    }
+    assert.equal(batches.join(" "), served);
+    assert.deepEqual(await Promise.all(calls), [...texts.join("").replaceAll(".", "")]);
+  });
+}
+
+test("an emptied batch leaves the queue", async (t) => {
+  const key = uniqueKey();
+  const held = await connectRival(t).lock(key).acquire();
+  const work = async (guard, key, orders) => {
+    await server.awaitWaiters(key, 0);
+    return orders;
+  };
+  const { batcher, batches } = over(connect(t), work, { wait: TTL, maxSize: 2 });
+  const leaving = new AbortController();
+  const withdrawn = rejection(batcher.submit(key, "a", 1, { signal: leaving.signal }));
+  const calls = submitAll(batcher, key, "bc");
+  await server.awaitWaiters(key, 2);
+  leaving.abort();
+  await withdrawn;
+  await held.release();
+  assert.deepEqual(await Promise.all(calls), [0, 1]);
+  assert.equal(batches.length, 1);
+});
+
+test("a cancelled batch takes nothing", async (t) => {
+  const { batcher, batches, waits, pass } = scripted(t, echo, { maxSize: 2 });
+  const [call] = lineUp(batcher, ["..", "a."]);
+  await pass(0);
+  assert.equal(waits[0].signal.aborted, true);
+  // A grant may already be on its way.
+  waits[0].grant();
+  await pass(0);
+  assert.deepEqual(batches, []);
+  waits[1].grant();
+  assert.equal(await call, "a");
+});
+
+test("a signal withdraws an order until it is moved, and not after that", async (t) => {
+  const work = deferred();
+  const { batcher, batches, waits, pass } = scripted(t, () => work.promise, { maxSize: 2 });
+  const [early, late] = [new AbortController(), new AbortController()];
+  const submit = (id, { signal }) => batcher.submit("k", id, 1, { signal });
+  const original = submit("a", late);
+  const withdrawn = [submit("b", early), submit("c", early)].map(rejection);
+  const moved = submit("d", late);
+  await pass(0);
+  waits[0].grant();
+  early.abort("gone");
+  await pass(0);
+  late.abort();
+  assert.deepEqual(batches, ["ad"]);
+  assert.deepEqual([waits[0].signal.aborted, waits[1].signal.aborted], [false, true]);
+  work.resolve(new Map(Object.entries({ a: 1, d: 2 })));
+  assert.deepEqual(await Promise.all([original, moved, ...withdrawn]), [1, 2, "gone", "gone"]);
+});
+
+test("neither its wait nor its old batch ends an order that was moved", async (t) => {
+  const work = deferred();
+  const { batcher, batches, waits, pass } = scripted(t, () => work.promise, { maxSize: 2 });
+  const [moved, leftBehind] = lineUp(batcher, ["ab"]);
+  const refused = rejection(leftBehind);
+  await pass(0);
+  // This postpones the calls, which gives each a timer of its own.
+  waits[0].refuse(busy());
+  await pass(0);
+  const original = batcher.submit("k", "c", 1);
+  await pass(0);
+  waits[2].grant();
+  await pass(WAIT);
+  assert.deepEqual(batches, ["ca"]);
+  assert.equal((await refused).code, "busy");
+  assert.equal(waits[1].signal.aborted, true);
+  waits[1].refuse(waits[1].signal.reason);
+  await pass(0);
+  work.resolve(new Map(Object.entries({ a: 1, c: 2 })));
+  assert.deepEqual(await Promise.all([moved, original]), [1, 2]);
+});
+
 test("results are matched by ID, and a repeated ID waits for the next batch", async (t) => {
   const reverse = (guard, key, orders) => new Map([...orders].reverse());
   const { batcher, batches } = over(connect(t, "memory://"), reverse);
@@ -292,6 +434,8 @@ test("broken functions answer every caller, without an unhandled rejection", asy
       for (const { reason } of await Promise.allSettled(calls)) {
         assert.ok(reason instanceof tenure.BatchError);
         assert.match(reason.cause.message, cause);
+        assert.equal(reason.message.includes("may have been stored"), lockOf === good);
+        assert.equal(reason.message.includes("was not run"), lockOf !== good);
       }
     }
     console.log("answered");
@@ -367,6 +511,25 @@ test("idle keys leave nothing, whether their batches were served or refused", as
   assert.deepEqual(new Set(outcomes), new Set(["sold", "unavailable"]));
   await collected(signals);
   assert.equal(await batcher.submit(0, "a", 1), 1);
+});
+
+test("moved orders and emptied batches leave nothing", async (t) => {
+  const client = connect(t, "memory://");
+  // A batch keeps its signal alive.
+  const signals = [];
+  const lockOf = (key) => ({
+    run(serve, options) {
+      signals.push(new WeakRef(options.signal));
+      return client.lock(key).run(serve, options);
+    },
+  });
+  const work = (guard, key, orders) => new Map([...orders.keys()].map((id) => [id, true]));
+  const { batcher, batches } = recording(lockOf, work, { wait: TTL, maxSize: 2 });
+  const orders = [..."aab"].map((id) => new WeakRef({ id }));
+  await Promise.all(orders.map((order) => batcher.submit("k", order.deref().id, order.deref())));
+  assert.deepEqual(batches, ["ab", "a"]);
+  await collected([...orders, ...signals]);
+  assert.equal(await batcher.submit("k", "a", 1), true);
 });
 
 test("bad settings and arguments are refused at once", async () => {
