@@ -234,10 +234,13 @@ export class Batcher<Key extends string | number, Order, Result> {
 
   /** Closes the batch to new orders, and removes and returns the calls that still wait. */
   #seal(batch: Batch<Key, Order, Result>): Call<Key, Order, Result>[] {
-    const others = this.#queues.get(batch.key)?.filter((other) => other !== batch) ?? [];
-    if (others.length > 0) {
-      this.#queues.set(batch.key, others);
-    } else {
+    const queue = this.#queues.get(batch.key) ?? [];
+    const position = queue.indexOf(batch);
+    if (position !== -1) {
+      // In place, since thousands of batches can fail together.
+      queue.splice(position, 1);
+    }
+    if (queue.length === 0) {
       this.#queues.delete(batch.key);
     }
     const calls = [...batch.waiting];

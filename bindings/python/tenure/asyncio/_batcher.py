@@ -5,10 +5,10 @@ from __future__ import annotations
 import asyncio
 import contextvars
 import weakref
-from collections import deque
+from collections import OrderedDict
 from collections.abc import Awaitable, Callable, Hashable, Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import Generic, TypeVar
+from typing import Generic, TypeAlias, TypeVar
 
 from .. import _arguments
 from .._arguments import Seconds
@@ -83,7 +83,7 @@ class Batcher(Generic[K, T, R]):
         # The waiting batches of each loop and key, oldest first. Only its batches keep a queue
         # alive, so idle keys and closed loops leave nothing here.
         self._queues: weakref.WeakValueDictionary[
-            tuple[asyncio.AbstractEventLoop, K], deque[_Batch[T, R]]
+            tuple[asyncio.AbstractEventLoop, K], _Queue[T, R]
         ] = weakref.WeakValueDictionary()
 
     async def submit(self, key: K, order_id: str, order: T) -> R:
@@ -120,14 +120,15 @@ class Batcher(Generic[K, T, R]):
 
     def _join(self, loop: asyncio.AbstractEventLoop, key: K, call: _Call[T, R]) -> None:
         """Adds the call to the key's last waiting batch, or to a new one if that is full."""
-        queue = self._queues.setdefault((loop, key), deque())
-        if queue and len(queue[-1].waiting) < self._max_size:
-            queue[-1].add(call)
+        queue = self._queues.setdefault((loop, key), OrderedDict())
+        last = next(reversed(queue), None)
+        if last is not None and len(last.waiting) < self._max_size:
+            last.add(call)
             return
         batch: _Batch[T, R] = _Batch(loop, queue)
         # Before the task exists, since an eager one may be granted the lock at once.
         batch.add(call)
-        queue.append(batch)
+        queue[batch] = None
         batch.task = contextvars.Context().run(loop.create_task, self._run(key, batch))
         # Unlike `finally`, this also runs if the task is cancelled before its first step.
         batch.task.add_done_callback(lambda task: self._finish(key, batch, task))
@@ -234,7 +235,7 @@ class _Call(Generic[T, R]):
 class _Batch(Generic[T, R]):
     """One acquisition of the lock, and the calls that it serves."""
 
-    def __init__(self, loop: asyncio.AbstractEventLoop, queue: deque[_Batch[T, R]]) -> None:
+    def __init__(self, loop: asyncio.AbstractEventLoop, queue: _Queue[T, R]) -> None:
         self.loop = loop
         # The waiting batches of the key, oldest first. This batch is among them until it is sealed.
         self.queue = queue
@@ -276,8 +277,7 @@ class _Batch(Generic[T, R]):
 
     def seal(self) -> list[_Call[T, R]]:
         """Closes the batch to new orders, and removes and returns the calls that still wait."""
-        if self in self.queue:
-            self.queue.remove(self)
+        self.queue.pop(self, None)
         calls = self._live_calls()
         self.waiting.clear()
         return calls
@@ -297,6 +297,10 @@ class _Batch(Generic[T, R]):
         later = batches[position + 1 :]
         for batch in [*later, *reversed(earlier)]:
             yield from batch._live_calls()
+
+
+# An ordered set of waiting batches, since thousands of them may leave at once, in any order.
+_Queue: TypeAlias = OrderedDict[_Batch[T, R], None]
 
 
 def _positive_wait(wait: Seconds) -> float:
