@@ -1,5 +1,9 @@
 //! Simple statistics.
 
+use std::time::Duration;
+
+use crate::Trouble;
+
 /// The value below which the share `share` of the values lies; zero without values.
 pub(crate) fn quantile(values: &mut [f64], share: f64) -> f64 {
     values.sort_by(f64::total_cmp);
@@ -17,6 +21,16 @@ pub(crate) fn quantile(values: &mut [f64], share: f64) -> f64 {
 pub(crate) fn median(values: impl IntoIterator<Item = f64>) -> f64 {
     let mut values: Vec<f64> = values.into_iter().collect();
     quantile(&mut values, 0.5)
+}
+
+/// A time in milliseconds.
+pub(crate) fn millis(time: Duration) -> f64 {
+    time.as_secs_f64() * 1e3
+}
+
+/// A count as a figure.
+pub(crate) fn number(count: usize) -> Result<f64, Trouble> {
+    Ok(f64::from(u32::try_from(count)?))
 }
 
 #[cfg(test)]

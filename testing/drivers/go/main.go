@@ -61,7 +61,9 @@ func main() {
 		var err error
 		switch words[0] {
 		case "sale":
-			answer, err = sell(os.Args[1], newLock, data(), words[1:])
+			answer, err = turns.Sale(newSeller(os.Args[1], newLock, data()), words[1:])
+		case "buyers":
+			answer, err = turns.Buyers(newSeller(os.Args[1], newLock, data()), words[1:])
 		case "loop":
 			answer, err = turns.Loop(func(key string) turns.Lock { return inTurns{newLock(key)} }, servers.Addrs[0], words[1:])
 		default:

@@ -13,18 +13,18 @@ import (
 // As long as a commit of tenure waits.
 const replicaWaitMillis = 1000
 
-func sell(name string, newLock func(key string) lock, data *redis.Client, words []string) (string, error) {
+func newSeller(name string, newLock func(key string) lock, data *redis.Client) turns.Seller {
 	newPlain := func(key string) inSale { return inSale{inTurns{newLock(key)}, data} }
 	if name != tunedName {
-		return turns.Sale(turns.Seller{NewLock: func(key string) turns.SaleLock { return newPlain(key) }}, words)
+		return turns.Seller{NewLock: func(key string) turns.SaleLock { return newPlain(key) }}
 	}
-	return turns.Sale(turns.Seller{
+	return turns.Seller{
 		NewLock: func(key string) turns.SaleLock { return tune(newPlain(key)) },
 		NewBatcher: func(key string, shop turns.Shop, wait, retry time.Duration) turns.Submit {
 			b := &batcher{newLock: func() *tuned { return tune(newPlain(key)) }, shop: shop, wait: wait, retry: retry}
 			return b.submit
 		},
-	}, words)
+	}
 }
 
 // A lock for the callers of a sale.

@@ -10,8 +10,7 @@ use crate::program::Program;
 
 /// How a hold ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum End {
+pub(crate) enum End {
     /// The holder releases it.
     Release,
     /// The process is killed, so the key remains until its TTL ends.
@@ -23,7 +22,7 @@ pub enum End {
 ///
 /// # Errors
 /// If they do not exclude each other, or do not answer.
-pub fn hand_over(
+pub(crate) fn hand_over(
     (holder, waiter, servers): (&mut Program, &mut Program, &[Server]),
     end: End,
 ) -> Result<Duration, Trouble> {

@@ -2,6 +2,7 @@
 //! other on the same keys. Also the scenarios that tenure's clients in all languages must pass.
 #![expect(clippy::print_stdout, reason = "results are what this prints")]
 
+mod buyers;
 mod cases;
 mod comparison;
 mod contest;
@@ -32,7 +33,7 @@ mod with_servers;
 
 pub use self::comparison::run as compare_under_faults;
 pub use self::contest::longest_gap;
-pub use self::exclusion::{End, hand_over, new_key};
+pub use self::exclusion::new_key;
 pub use self::go::run as test_go;
 pub use self::matrix::run as run_matrix;
 pub use self::migration::run as test_migration;

@@ -20,6 +20,7 @@ use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 
 use crate::Trouble;
+use crate::buyers::serve_buyers;
 use crate::program::{Program, ports};
 use crate::sale::sell;
 use crate::turns::{Usage, take_turns};
@@ -139,7 +140,8 @@ impl OurState {
                 let locks = |key: &str| self.usage.locks(&self.client, key, &self.options);
                 return take_turns(locks, &self.servers, rest).await;
             }
-            ["sale", key, rest @ ..] => return sell(&self.lock(key), key, rest).await,
+            ["sale", keys, rest @ ..] => return sell(|key| self.lock(key), keys, rest).await,
+            ["buyers", key, rest @ ..] => return serve_buyers(self.lock(key), key, rest).await,
             ["block"] => block(),
             [order, key] => return self.obey_at(order, key).await,
             _ => return Err(format!("unknown order {}", words.join(" ")).into()),

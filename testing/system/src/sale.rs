@@ -1,4 +1,4 @@
-//! The order `sale` in tenure's own program: callers with a deadline, at one lock.
+//! The order `sale` in tenure's own program: callers with a deadline, at some items' locks.
 
 use std::collections::HashMap;
 use std::ops::Range;
@@ -14,25 +14,27 @@ use tokio::time::{Instant, sleep, sleep_until};
 use crate::Trouble;
 
 /// Returns the answer to a `sale`, when the last call has ended.
-pub(crate) async fn sell(lock: &Lock, key: &str, words: &[&str]) -> Result<String, Trouble> {
+pub(crate) async fn sell(
+    mut lock: impl FnMut(&str) -> Lock,
+    keys: &str,
+    words: &[&str],
+) -> Result<String, Trouble> {
     let [numbers @ .., work, amount] = words else { return Err("a sale needs work".into()) };
     let numbers: Vec<u32> = numbers.iter().map(|word| word.parse()).collect::<Result<_, _>>()?;
     let [callers, times @ ..] = <[u32; 5]>::try_from(numbers).map_err(|_| "five numbers")?;
     let [wait, _retry, warm_up, time] = times.map(|millis| Duration::from_millis(millis.into()));
-    let shop = Shop { stock: format!("{key}:stock"), orders: format!("{key}:orders") };
-    let alone = |work| Buyer::Alone { lock: Box::new(lock.clone()), wait, work };
-    let buyer = match *work {
-        "hold" => alone(Work::Hold(Duration::from_millis(amount.parse()?))),
-        "sell" => alone(Work::Sell(shop)),
-        "batch" => Buyer::InBatch(start_batcher(lock.clone(), shop, wait)?),
-        _ => return Err(format!("unknown work {work}").into()),
-    };
+    let mut items = Vec::new();
+    for key in keys.split(',') {
+        items.push(Buyer::new(lock(key), key, wait, work, amount)?);
+    }
     let start = Instant::now();
     let measured = start + warm_up..start + warm_up + time;
     let mut tasks = JoinSet::new();
     for caller in 0..callers {
         let first_call = start + warm_up / 2 * caller / callers;
-        tasks.spawn(call(buyer.clone(), first_call, measured.clone()));
+        let first_item = usize::try_from(caller)? % items.len();
+        let own_items = items.iter().skip(first_item).step_by(callers.try_into()?);
+        tasks.spawn(call(own_items.cloned().collect(), first_call, measured.clone()));
     }
     let mut sum = Outcomes::default();
     for outcomes in tasks.join_all().await {
@@ -46,15 +48,34 @@ pub(crate) async fn sell(lock: &Lock, key: &str, words: &[&str]) -> Result<Strin
     Ok(format!("outcomes {held} {unknown} {timeouts} {} {all}", longest.as_micros()))
 }
 
+/// The way to buy one item.
 #[derive(Clone)]
-enum Buyer {
+pub(crate) enum Buyer {
     Alone { lock: Box<Lock>, wait: Duration, work: Work },
     InBatch(Batcher<(), (), ()>),
 }
 
 impl Buyer {
+    /// `work` and `amount` are the two words of an order that name the work.
+    pub(crate) fn new(
+        lock: Lock,
+        key: &str,
+        wait: Duration,
+        work: &str,
+        amount: &str,
+    ) -> Result<Self, Trouble> {
+        let shop = Shop { stock: format!("{key}:stock"), orders: format!("{key}:orders") };
+        let work = match work {
+            "hold" => Work::Hold(Duration::from_millis(amount.parse()?)),
+            "sell" => Work::Sell(shop),
+            "batch" => return Ok(Self::InBatch(start_batcher(lock, shop, wait)?)),
+            _ => return Err(format!("unknown work {work}").into()),
+        };
+        Ok(Self::Alone { lock: Box::new(lock), wait, work })
+    }
+
     /// Returns when the wait ended, and false if the lock was busy until then.
-    async fn buy(&self) -> (Instant, Result<bool, Trouble>) {
+    pub(crate) async fn buy(&self) -> (Instant, Result<bool, Trouble>) {
         match self {
             Self::Alone { lock, wait, work } => {
                 let acquired = lock.acquire_within(*wait).await;
@@ -75,14 +96,14 @@ impl Buyer {
 }
 
 #[derive(Clone)]
-enum Work {
+pub(crate) enum Work {
     Hold(Duration),
     Sell(Shop),
 }
 
 /// The keys of a sale's data.
 #[derive(Clone)]
-struct Shop {
+pub(crate) struct Shop {
     stock: String,
     orders: String,
 }
@@ -96,10 +117,14 @@ struct Outcomes {
     all: u32,
 }
 
-async fn call(buyer: Buyer, first_call: Instant, measured: Range<Instant>) -> Outcomes {
+/// One caller, which takes its items in turn.
+async fn call(items: Vec<Buyer>, first_call: Instant, measured: Range<Instant>) -> Outcomes {
     let mut outcomes = Outcomes::default();
     sleep_until(first_call).await;
-    while Instant::now() < measured.end {
+    for buyer in items.iter().cycle() {
+        if Instant::now() >= measured.end {
+            break;
+        }
         let asked = Instant::now();
         let (answered, served) = buyer.buy().await;
         if answered >= measured.start {

@@ -1,10 +1,10 @@
-//! The order `sale`: callers at one lock, each with a deadline.
+//! The orders `sale` and `buyers`: callers with a deadline.
 
 use std::time::Duration;
 
 use tenure_system::Program;
 
-use super::row::{BenchRow, Demand, HOT_PROCESSES};
+use super::row::{BenchRow, Demand, HOT_PROCESSES, Rate};
 use crate::Trouble;
 
 #[derive(Clone, Copy, Debug)]
@@ -14,7 +14,8 @@ pub(super) struct Callers {
     wait_ms: u32,
     /// The longest pause of a plain lock between two tries.
     retry_ms: u32,
-    /// The start of each round, which is not measured. The callers arrive during its first half.
+    /// The start of each round, which is not measured. In a `sale`, the callers arrive during its
+    /// first half.
     pub(super) warm_up: Duration,
     work: Work,
 }
@@ -53,16 +54,14 @@ impl Callers {
                 per_process: 1,
                 ..Self::of(BenchRow::Sale(Demand::Workers, storage))?
             }),
-            BenchRow::Sale(Demand::Lone, storage) => Some(Self {
-                processes: 1,
-                per_process: 1,
-                warm_up: Duration::from_millis(50),
+            BenchRow::Sale(Demand::Buyers(rate), storage) => Some(Self {
+                wait_ms: 1_000,
+                // Above its capacity, tenure's queue takes 2 s to grow as long as the wait.
+                warm_up: Duration::from_millis(if rate == Rate::OneAndAHalf { 2_000 } else { 500 }),
                 ..Self::of(BenchRow::Sale(Demand::Workers, storage))?
             }),
-            BenchRow::Sale(Demand::Burst, storage) => Some(Self {
-                per_process: 25,
-                wait_ms: 10_000,
-                warm_up: Duration::ZERO,
+            BenchRow::Sale(Demand::ManyItems, storage) => Some(Self {
+                per_process: 16,
                 ..Self::of(BenchRow::Sale(Demand::Workers, storage))?
             }),
             BenchRow::SlowServer => Some(Self {
@@ -82,6 +81,11 @@ impl Callers {
         Self { work: Work::Batch { replicas: self.replicas() }, ..self }
     }
 
+    /// The same callers, with a mean pause of 10 ms between two tries.
+    pub(super) fn with_short_pause(self) -> Self {
+        Self { retry_ms: 20, ..self }
+    }
+
     /// How many must acknowledge a sale.
     pub(super) fn replicas(self) -> u8 {
         match self.work {
@@ -90,23 +94,35 @@ impl Callers {
         }
     }
 
-    /// Starts them in each of the programs.
+    /// Starts them in each of the programs. Commas separate the keys of several items.
     pub(super) fn start(
         self,
         programs: &mut [Program],
-        key: &str,
+        keys: &str,
         time: Duration,
     ) -> Result<(), Trouble> {
         let Self { per_process, wait_ms, retry_ms, .. } = self;
         let [warm_up, time] = [self.warm_up, time].map(|time| time.as_millis());
-        let work = match self.work {
+        let work = self.work_words();
+        let order =
+            format!("sale {keys} {per_process} {wait_ms} {retry_ms} {warm_up} {time} {work}");
+        programs.iter_mut().try_for_each(|program| program.order(&order))
+    }
+
+    /// The order that makes a program call at these times, instead of again and again.
+    pub(super) fn order_for_buyers(self, key: &str, arrivals: &[Duration]) -> String {
+        let Self { wait_ms, retry_ms, .. } = self;
+        let mut order = format!("buyers {key} {wait_ms} {retry_ms} {}", self.work_words());
+        order.extend(arrivals.iter().map(|arrival| format!(" {}", arrival.as_micros())));
+        order
+    }
+
+    fn work_words(self) -> String {
+        match self.work {
             Work::Hold { millis } => format!("hold {millis}"),
             Work::Sell { replicas } => format!("sell {replicas}"),
             Work::Batch { replicas } => format!("batch {replicas}"),
-        };
-        let order =
-            format!("sale {key} {per_process} {wait_ms} {retry_ms} {warm_up} {time} {work}");
-        programs.iter_mut().try_for_each(|program| program.order(&order))
+        }
     }
 }
 

@@ -20,7 +20,7 @@ pub(super) struct Extent {
 }
 
 impl Extent {
-    /// All rows together take about 35 minutes. The speed of a machine changes within seconds, so
+    /// All rows together take about 40 minutes. The speed of a machine changes within seconds, so
     /// many short rounds give better ratios than a few long ones.
     pub(super) fn full(row: BenchRow) -> Self {
         let (rounds, millis) = match row {
@@ -34,8 +34,9 @@ impl Extent {
             BenchRow::HotKeyFar | BenchRow::HotKey => (3, 1_000),
             BenchRow::Sale(Demand::Workers, _) => (5, 1_000),
             BenchRow::Sale(Demand::Singles, _) => (3, 500),
-            BenchRow::Sale(Demand::Lone, _) => (7, 300),
-            BenchRow::Sale(Demand::Burst, _) => (5, ARRIVAL_MS),
+            BenchRow::Sale(Demand::ManyItems, _) => (5, 1_000),
+            // A p99 needs hundreds of calls.
+            BenchRow::Sale(Demand::Buyers(_), _) => (3, 3_000),
             // Each round first takes seconds to build up the overload.
             BenchRow::Sale(Demand::Crowd, _) => (3, 2_000),
             // Few holds happen, and clients pause for seconds.
@@ -43,7 +44,6 @@ impl Extent {
             // A whole TTL, in which every lease is renewed several times.
             BenchRow::Leases => (3, 6_000),
             BenchRow::Burst => (3, 0),
-            BenchRow::Crash => (3, 0),
             BenchRow::Semaphore | BenchRow::ReadWrite => (3, 1_500),
             // Every reader is renewed once in that time.
             BenchRow::Readers => (3, 4_000),
@@ -69,12 +69,11 @@ impl Extent {
             BenchRow::CycleFar | BenchRow::CycleApart | BenchRow::FiveServers => (9, 100),
             BenchRow::HotKeyFar | BenchRow::HotKey => (1, 1_000),
             BenchRow::Semaphore | BenchRow::ReadWrite => (1, 1_000),
-            BenchRow::Sale(Demand::Burst, _) => (1, ARRIVAL_MS),
             BenchRow::Sale(..) => (1, 1_500),
             BenchRow::SlowServer | BenchRow::Cluster => (1, 2_000),
             BenchRow::Readers => (1, 4_000),
             BenchRow::Leases => (1, 3_000),
-            BenchRow::Burst | BenchRow::Crash => (1, 0),
+            BenchRow::Burst => (1, 0),
         };
         let time = Duration::from_millis(millis);
         Self {
@@ -87,8 +86,5 @@ impl Extent {
         }
     }
 }
-
-/// Long enough for each caller of a burst to call, and so short that only the first few call again.
-const ARRIVAL_MS: u64 = 20;
 
 const WARM_UP: Duration = Duration::from_millis(200);

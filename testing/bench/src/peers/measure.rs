@@ -3,9 +3,10 @@
 use std::thread;
 use std::time::Duration;
 
-use tenure_system::{End, Hold, Program, hand_over, longest_gap, new_key};
+use tenure_system::{Hold, Program, longest_gap, new_key};
 use tenure_testkit::{Monitor, Rng, Server};
 
+use super::buyers;
 use super::callers::Callers;
 use super::extent::Extent;
 use super::load::{Load, order_to_share};
@@ -16,7 +17,7 @@ use super::sale;
 use super::side::{Side, batched, is_ours};
 use super::stage::{Stage, server_name};
 use crate::Trouble;
-use crate::figures::{median, quantile};
+use crate::figures::{median, millis, number, quantile};
 use crate::process::{resident_mib, scheduled_time};
 
 /// Runs all sides in turn, so that other load on the machine affects all of them equally. A side
@@ -39,13 +40,13 @@ pub(super) fn measure(row: BenchRow, sides: &[Side], extent: Extent) -> Result<R
         }
     }
     let mut rng = Rng::new(0);
-    for _ in 0..extent.rounds {
+    for round in 0..u64::try_from(extent.rounds)? {
         // The host's speed changes within a row, most after the previous row's processes end.
         stage.calibrate()?;
         // A side may slow the next one, so no side may always follow the same other.
         entrants.sort_by_cached_key(|_| rng.next_u64());
         entrants.retain_mut(|entrant| {
-            let figures = entrant.go(row, &stage, extent);
+            let figures = entrant.go(row, &stage, extent, round);
             entrant.settle();
             match &figures {
                 Ok(figures) => record.add(row, entrant.name, figures),
@@ -80,8 +81,8 @@ impl Entrant {
             BenchRow::Semaphore | BenchRow::ReadWrite => HOT_PROCESSES,
             // Its client is in this process.
             BenchRow::Readers => 0,
-            // Their programs hold locks or crash, so each round starts others.
-            BenchRow::Leases | BenchRow::Crash | BenchRow::Cluster => 0,
+            // Their programs hold locks, so each round starts others.
+            BenchRow::Leases | BenchRow::Cluster => 0,
             _ => 1,
         };
         let programs =
@@ -104,11 +105,14 @@ impl Entrant {
 
     fn start_callers(
         name: &'static str,
-        callers: Callers,
+        mut callers: Callers,
         side: Side,
         stage: &Stage,
         extent: Extent,
     ) -> Result<Self, Trouble> {
+        if matches!(side, Side::TunedShortPause(_)) {
+            callers = callers.with_short_pause();
+        }
         let port = stage.network.as_ref().ok_or("no proxy")?.port();
         let ttl = if callers.replicas() > 0 { FAILOVER_TTL } else { TTL };
         let mut programs = side.start_many(callers.processes, port, callers.replicas(), ttl)?;
@@ -124,7 +128,13 @@ impl Entrant {
     }
 
     /// Returns the figures of one round, in the order of the row's measures.
-    fn go(&mut self, row: BenchRow, stage: &Stage, extent: Extent) -> Result<Vec<f64>, Trouble> {
+    fn go(
+        &mut self,
+        row: BenchRow,
+        stage: &Stage,
+        extent: Extent,
+        round: u64,
+    ) -> Result<Vec<f64>, Trouble> {
         let callers = self.callers.ok_or("no callers");
         match row {
             BenchRow::PairsFar
@@ -140,38 +150,30 @@ impl Entrant {
             BenchRow::Burst => self.burst(),
             BenchRow::HotKeyFar | BenchRow::HotKey => self.hot_key(row, stage, extent),
             BenchRow::Semaphore | BenchRow::ReadWrite => self.shares(row, stage, extent),
-            BenchRow::Sale(Demand::Burst, _) => {
-                sale::measure_burst(callers?, &mut self.programs, stage, extent.time)
+            BenchRow::Sale(Demand::Buyers(rate), _) => {
+                buyers::measure(rate, round, callers?, &mut self.programs, stage, extent.time)
             }
-            BenchRow::Sale(demand, _) => {
-                sale::measure(demand, callers?, &mut self.programs, stage, extent.time)
+            BenchRow::Sale(Demand::ManyItems, _) => {
+                sale::measure_many_items(callers?, &mut self.programs, stage, extent.time)
             }
+            BenchRow::Sale(..) => sale::measure(callers?, &mut self.programs, stage, extent.time),
             BenchRow::SlowServer => {
                 sale::measure_slowed(callers?, &mut self.programs, stage, extent.time)
             }
             BenchRow::Readers => readers::measure(stage.only()?, extent),
             BenchRow::Leases => self.leases(stage, extent),
-            BenchRow::Cluster => self.cluster(stage, extent),
-            BenchRow::Crash => {
-                let [mut holder, mut waiter] = [
-                    self.side.start(&stage.ports(self.side), CRASH_TTL)?,
-                    self.side.start(&stage.ports(self.side), CRASH_TTL)?,
-                ];
-                let after =
-                    hand_over((&mut holder, &mut waiter, stage.servers(self.side)), End::Crash)?;
-                Ok(vec![millis(after)])
-            }
+            BenchRow::Cluster => self.cluster(stage, extent, round),
         }
     }
 
     /// Does the work of four rows, and keeps the first figures of each.
-    fn cluster(&self, stage: &Stage, extent: Extent) -> Result<Vec<f64>, Trouble> {
+    fn cluster(&self, stage: &Stage, extent: Extent, round: u64) -> Result<Vec<f64>, Trouble> {
         use BenchRow::{CycleApart, HotKey, Leases, Pairs};
 
         let mut figures = Vec::new();
         for (row, kept) in [(Pairs, 2), (CycleApart, 1), (HotKey, 1), (Leases, 2)] {
             let mut entrant = Self::start(row, self.side, stage, extent)?;
-            figures.extend(entrant.go(row, stage, extent)?.into_iter().take(kept));
+            figures.extend(entrant.go(row, stage, extent, round)?.into_iter().take(kept));
         }
         Ok(figures)
     }
@@ -313,20 +315,12 @@ fn length(hold: &Hold) -> Duration {
     hold.acquire + hold.held + hold.release
 }
 
-fn millis(time: Duration) -> f64 {
-    time.as_secs_f64() * 1e3
-}
-
 fn micros(time: Duration) -> f64 {
     time.as_secs_f64() * 1e6
 }
 
 fn server_time(servers: &[Server]) -> Result<Duration, Trouble> {
     servers.iter().map(|server| scheduled_time(server.pid())).sum()
-}
-
-fn number(count: usize) -> Result<f64, Trouble> {
-    Ok(f64::from(u32::try_from(count)?))
 }
 
 const SLOW_START: Duration = Duration::from_millis(50);
@@ -341,6 +335,3 @@ const TTL: Duration = Duration::from_secs(10);
 const FAILOVER_TTL: Duration = Duration::from_secs(70);
 
 const LEASE_TTL: Duration = Duration::from_secs(6);
-
-/// The shortest that all libraries accept.
-const CRASH_TTL: Duration = Duration::from_secs(1);

@@ -1,6 +1,7 @@
 //! `peers`: tenure beside other lock libraries, each in processes of its own.
 
 mod before;
+mod buyers;
 mod callers;
 mod chart;
 mod choice;
@@ -80,7 +81,9 @@ pub(crate) fn run(words: &[String]) -> Result<BenchResult, Trouble> {
         sides.push(Side::Package(OwnClient::Node));
     }
     sides.extend(theirs.chain(control));
-    sides.extend(peers.iter().find(|peer| peer.name == GO_REDIS).copied().map(Side::Tuned));
+    if let Some(&go_redis) = peers.iter().find(|peer| peer.name == GO_REDIS) {
+        sides.extend([Side::Tuned(go_redis), Side::TunedShortPause(go_redis)]);
+    }
     let earlier = Before::ALL.into_iter().filter(|before| before.command().is_some());
     sides.extend(earlier.map(Side::Before));
 

@@ -183,16 +183,23 @@ impl RowRecord {
         self.failures.contains_key(side) || self.samples.values().any(|all| all.contains_key(side))
     }
 
-    /// Whether the ranges of the rounds overlap, or the sides differ by no more than the
-    /// baseline differs from itself in a typical round.
-    pub(super) fn is_tie(&self, measure: &Measure, side: &str, other: &str) -> bool {
-        let Some(ratio) = self.ratio_to(measure, side, other) else { return false };
+    /// What the rounds say about two sides; `None` if one of them was not measured.
+    pub(super) fn difference(
+        &self,
+        measure: &Measure,
+        side: &str,
+        other: &str,
+    ) -> Option<Difference> {
+        let factor = factor(self.ratio_to(measure, side, other)?);
+        if self.noise(measure).is_some_and(|noise| factor <= noise) {
+            return Some(Difference::Tie);
+        }
         let [of, to] = [side, other].map(|side| self.series(measure, side));
         let is_below = |low: &[f64], high: &[f64]| low.iter().all(|l| high.iter().all(|h| l < h));
-        if !is_below(of, to) && !is_below(to, of) {
-            return true;
+        if is_below(of, to) || is_below(to, of) {
+            return Some(Difference::Clear);
         }
-        self.noise(measure).is_some_and(|noise| factor(ratio) <= noise)
+        Some(if factor <= SMALL_FACTOR { Difference::Tie } else { Difference::Inconclusive })
     }
 
     /// The factor by which the baseline differs from itself in a typical round; `None` without a
@@ -218,6 +225,19 @@ impl RowRecord {
         is_measured.then(|| median(of.iter().zip(to).map(|(of, to)| of / to)))
     }
 }
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Difference {
+    /// The ranges of the rounds are apart.
+    Clear,
+    /// Small with ranges that overlap, or no larger than that of the baseline from itself.
+    Tie,
+    /// Large, but the ranges overlap.
+    Inconclusive,
+}
+
+/// The largest factor between two sides that overlapping ranges make a tie.
+const SMALL_FACTOR: f64 = 1.1;
 
 /// The larger of two figures divided by the smaller, from their ratio.
 fn factor(ratio: f64) -> f64 {
@@ -285,26 +305,28 @@ mod tests {
             sides.iter().for_each(|(side, figure)| figures.add(row, side, &[*figure]));
         }
         let [measure] = row.measures() else { panic!("one measure") };
-        assert!(figures.is_tie(measure, "near", BASELINE));
-        assert!(!figures.is_tie(measure, "far", BASELINE));
+        assert_eq!(figures.difference(measure, "near", BASELINE), Some(Difference::Tie));
+        assert_eq!(figures.difference(measure, "far", BASELINE), Some(Difference::Clear));
     }
 
     #[test]
-    fn ranges_that_overlap_are_a_tie() {
+    fn ranges_that_overlap_are_a_tie_only_if_the_difference_is_small() {
         let row = BenchRow::CycleFar;
         let [measure] = row.measures() else { panic!("one measure") };
-        let is_tie = |rounds: &[f64]| {
+        let difference = |rounds: &[f64]| {
             let mut figures = RowRecord::default();
             for (&ours, plain) in rounds.iter().zip([90.0, 100.0, 110.0]) {
                 let sides = [(BASELINE, plain), (CONTROL, plain), (TENURE, ours)];
                 sides.iter().for_each(|(side, figure)| figures.add(row, side, &[*figure]));
             }
-            figures.is_tie(measure, TENURE, BASELINE)
+            figures.difference(measure, TENURE, BASELINE).unwrap()
         };
-        assert!(!is_tie(&[70.0, 80.0, 89.0]));
-        assert!(is_tie(&[70.0, 80.0, 90.0]));
-        assert!(is_tie(&[109.0, 120.0, 130.0]));
-        assert!(!is_tie(&[111.0, 120.0, 130.0]));
+        assert_eq!(difference(&[70.0, 80.0, 89.0]), Difference::Clear);
+        assert_eq!(difference(&[70.0, 80.0, 90.0]), Difference::Inconclusive);
+        assert_eq!(difference(&[82.0, 92.0, 102.0]), Difference::Tie);
+        assert_eq!(difference(&[99.0, 109.0, 119.0]), Difference::Tie);
+        assert_eq!(difference(&[101.0, 111.0, 121.0]), Difference::Inconclusive);
+        assert_eq!(difference(&[111.0, 120.0, 130.0]), Difference::Clear);
     }
 
     #[test]

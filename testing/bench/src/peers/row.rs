@@ -38,8 +38,6 @@ pub(super) enum BenchRow {
     FiveServers,
     /// 64 tasks of one client on five servers, each with a lock of its own.
     FiveServersPairs,
-    /// A worker waits for a lock whose holder has crashed.
-    Crash,
     /// Fifty workers in four processes at a semaphore.
     Semaphore,
     /// The same at a read-write lock.
@@ -59,10 +57,29 @@ pub(super) enum Demand {
     Crowd,
     /// As many as the workers, but each in its own process, so that no batch has two orders.
     Singles,
-    /// One caller, who always finds the lock free.
-    Lone,
-    /// Callers who arrive together, and leave when they are served.
-    Burst,
+    /// Buyers who arrive at random times, and call once.
+    Buyers(Rate),
+    /// Workers that each sell their own part of many items, and so always find a lock free.
+    ManyItems,
+}
+
+/// How fast buyers arrive, compared with what tenure sells in [`SALE_FAST`] without batches.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Rate {
+    Half,
+    FourFifths,
+    OneAndAHalf,
+}
+
+impl Rate {
+    /// Fixed, from a capacity of 300, so that the figures of different runs can be compared.
+    pub(super) fn per_second(self) -> u32 {
+        match self {
+            Self::Half => 150,
+            Self::FourFifths => 240,
+            Self::OneAndAHalf => 450,
+        }
+    }
 }
 
 /// What a write waits for.
@@ -90,6 +107,9 @@ pub(super) const SALE_REPLICAS: BenchRow = BenchRow::Sale(Demand::Workers, Stora
 pub(super) const CROWD_FAST: BenchRow = BenchRow::Sale(Demand::Crowd, Storage::FastDisk);
 pub(super) const CROWD_SLOW_DISK: BenchRow = BenchRow::Sale(Demand::Crowd, Storage::SlowDisk);
 pub(super) const CROWD_REPLICAS: BenchRow = BenchRow::Sale(Demand::Crowd, Storage::Replicas);
+pub(super) const BUYERS_240: BenchRow =
+    BenchRow::Sale(Demand::Buyers(Rate::FourFifths), Storage::FastDisk);
+pub(super) const MANY_ITEMS: BenchRow = BenchRow::Sale(Demand::ManyItems, Storage::FastDisk);
 
 impl BenchRow {
     pub(super) const ALL: [Self; 28] = [
@@ -100,9 +120,10 @@ impl BenchRow {
         CROWD_SLOW_DISK,
         CROWD_REPLICAS,
         Self::Sale(Demand::Singles, Storage::FastDisk),
-        Self::Sale(Demand::Lone, Storage::FastDisk),
-        Self::Sale(Demand::Lone, Storage::Replicas),
-        Self::Sale(Demand::Burst, Storage::Replicas),
+        Self::Sale(Demand::Buyers(Rate::Half), Storage::FastDisk),
+        BUYERS_240,
+        Self::Sale(Demand::Buyers(Rate::OneAndAHalf), Storage::FastDisk),
+        MANY_ITEMS,
         Self::HotKeyFar,
         Self::CycleFar,
         Self::PairsFar,
@@ -116,7 +137,6 @@ impl BenchRow {
         Self::Leases,
         Self::FiveServers,
         Self::FiveServersPairs,
-        Self::Crash,
         Self::Semaphore,
         Self::ReadWrite,
         Self::Readers,
@@ -139,9 +159,10 @@ impl BenchRow {
             CROWD_SLOW_DISK => "crowd-slow-disk",
             CROWD_REPLICAS => "crowd-replicas",
             Self::Sale(Demand::Singles, _) => "singles-fast",
-            Self::Sale(Demand::Lone, Storage::Replicas) => "lone-replicas",
-            Self::Sale(Demand::Lone, _) => "lone-fast",
-            Self::Sale(Demand::Burst, _) => "burst-replicas",
+            Self::Sale(Demand::Buyers(Rate::Half), _) => "buyers-150",
+            Self::Sale(Demand::Buyers(Rate::FourFifths), _) => "buyers-240",
+            Self::Sale(Demand::Buyers(Rate::OneAndAHalf), _) => "buyers-450",
+            Self::Sale(Demand::ManyItems, _) => "many-items",
             Self::HotKeyFar => "hot-key-far",
             Self::CycleFar => "cycle-far",
             Self::PairsFar => "pairs-far",
@@ -155,7 +176,6 @@ impl BenchRow {
             Self::Leases => "leases",
             Self::FiveServers => "five-servers",
             Self::FiveServersPairs => "five-servers-pairs",
-            Self::Crash => "crash",
             Self::Semaphore => "semaphore",
             Self::ReadWrite => "read-write",
             Self::Readers => "readers",
@@ -173,11 +193,10 @@ impl BenchRow {
             Self::CycleFar | Self::CycleApart | Self::FiveServers => &[CYCLE],
             Self::HotKeyFar | Self::HotKey => &HOT_KEY,
             Self::Burst => &BURST,
-            Self::Sale(Demand::Lone, _) => &LONE_SALE,
+            Self::Sale(Demand::Buyers(_), _) => &BUYERS,
             Self::Sale(..) => &SALE,
             Self::SlowServer => &[HOLDS, SERVER_PER_ROUND, UNKNOWN],
             Self::Leases => &[SERVER_LOAD, COMMANDS, LOST],
-            Self::Crash => &[CRASH],
             Self::Semaphore | Self::ReadWrite => {
                 &[HOLDS, WAIT_P50, WAIT_P99, SCRIPTS, SERVER_PER_HOLD]
             }
@@ -191,6 +210,7 @@ impl BenchRow {
         match self {
             // That is always the deadline.
             Self::Sale(Demand::Crowd, _) => *measure != LONGEST_WAIT,
+            Self::Sale(Demand::Buyers(_), _) => *measure != UNKNOWN,
             Self::Sale(..) => !FAILED_CALLS.contains(measure),
             _ => true,
         }
@@ -221,6 +241,10 @@ impl BenchRow {
         matches!(self, Self::Sale(demand, _) if demand != Demand::Workers)
     }
 
+    pub(super) fn has_buyers(self) -> bool {
+        matches!(self, Self::Sale(Demand::Buyers(_), _))
+    }
+
     /// Whether the sides reach the server with the round trip of a data center.
     pub(super) fn is_far(self) -> bool {
         matches!(self, Self::HotKeyFar | Self::CycleFar | Self::PairsFar | Self::Burst)
@@ -248,9 +272,10 @@ impl BenchRow {
         matches!(self, Self::HotKeyFar | Self::CycleFar | Self::PairsFar)
     }
 
-    /// Whether the baseline runs twice, to show the measurement error.
+    /// Whether the baseline runs twice, to show the measurement error. The calls of a polling
+    /// lock take random times, so with buyers a control would not tell a busy host from chance.
     pub(super) fn has_control(self) -> bool {
-        self.is_far()
+        (self.is_far() && !self.has_buyers())
             || matches!(self, Self::HotKey | Self::CycleApart)
             || matches!(self, Self::Pairs | Self::PairsRedis88 | Self::PairsRedis70)
     }
@@ -302,7 +327,7 @@ pub(super) const HOLDS: Measure =
 pub(super) const SALES: Measure =
     only_in_table("sales_per_s", Better::High, Bilingual("sales per second", "每秒成交数"));
 
-pub(super) const LONGEST_WAIT: Measure =
+const LONGEST_WAIT: Measure =
     only_in_table("wait_max_ms", Better::Low, Bilingual("longest wait, ms", "最长等待，ms"));
 
 const TIMEOUTS: Measure = only_in_table(
@@ -323,19 +348,22 @@ const FSYNCS: Measure =
 const REQUESTS: Measure =
     only_in_table("requests", Better::Low, Bilingual("requests per sale", "每笔成交的请求数"));
 
-const SALE_TIME: Measure =
-    only_in_table("sale_ms", Better::Low, Bilingual("mean time of a sale, ms", "每笔平均耗时，ms"));
+pub(super) const CALL_P50: Measure =
+    only_in_table("call_p50_ms", Better::Low, Bilingual("call p50, ms", "调用耗时 p50，ms"));
+
+pub(super) const CALL_P99: Measure =
+    only_in_table("call_p99_ms", Better::Low, Bilingual("call p99, ms", "调用耗时 p99，ms"));
 
 const SALE: [Measure; 7] =
     [SALES, LONGEST_WAIT, TIMEOUTS, UNKNOWN, FSYNCS, REQUESTS, SERVER_PER_SALE];
 
-const LONE_SALE: [Measure; 7] =
-    [SALE_TIME, LONGEST_WAIT, TIMEOUTS, UNKNOWN, FSYNCS, REQUESTS, SERVER_PER_SALE];
+const BUYERS: [Measure; 7] =
+    [CALL_P50, CALL_P99, SALES, TIMEOUTS, UNKNOWN, REQUESTS, SERVER_PER_SALE];
 
 /// A table reports these even if only one round had any.
 pub(super) const FAILED_CALLS: [Measure; 2] = [TIMEOUTS, UNKNOWN];
 
-pub(super) const WAIT_P50: Measure =
+const WAIT_P50: Measure =
     only_in_table("wait_p50_ms", Better::Low, Bilingual("wait p50, ms", "等待 p50，ms"));
 
 pub(super) const WAIT_P99: Measure =
@@ -399,9 +427,6 @@ pub(super) const COMMANDS: Measure =
     measure("commands_per_s", Better::Low, Bilingual("commands per second", "每秒命令数"));
 
 const LOST: Measure = only_in_table("lost", Better::Low, Bilingual("leases lost", "丢失的租约数"));
-
-const CRASH: Measure =
-    measure("after_ttl_ms", Better::Low, Bilingual("takeover delay, ms", "接管延迟，ms"));
 
 /// The processes among which contending workers are divided.
 pub(super) const HOT_PROCESSES: usize = 4;

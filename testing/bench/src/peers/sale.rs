@@ -1,15 +1,15 @@
 //! The rounds of the whole sale, and those at a slow server.
 
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use std::{slice, thread};
 
 use tenure_system::{Program, new_key};
 use tenure_testkit::Server;
 
 use super::callers::{Callers, Outcomes};
-use super::row::Demand;
 use super::stage::Stage;
 use crate::Trouble;
+use crate::figures::millis;
 use crate::process::scheduled_time;
 
 /// Lets each program work at a lock of its own, since at a shared one some would never get to open
@@ -31,7 +31,6 @@ pub(super) fn warm_up(
 
 /// Returns the figures of one round, in the order of the row's measures.
 pub(super) fn measure(
-    demand: Demand,
     callers: Callers,
     programs: &mut [Program],
     stage: &Stage,
@@ -39,64 +38,49 @@ pub(super) fn measure(
 ) -> Result<Vec<f64>, Trouble> {
     let key = new_item(stage.only()?);
     callers.start(programs, &key, time)?;
-    // Sales are cheaper while the callers arrive and leave, so these times are left out.
-    thread::sleep(callers.warm_up);
-    let before = Costs::so_far(stage)?;
-    thread::sleep(time);
-    let after = Costs::so_far(stage)?;
-    let outcomes = Outcomes::of(programs)?;
-    check_stock(stage.only()?, &key, outcomes.all)?;
-    let rate = f64::from(outcomes.held) / time.as_secs_f64();
-    let speed = if demand == Demand::Lone { 1e3 / rate } else { rate };
-    figures(speed, &outcomes, &before, &after)
+    finish_round(callers, programs, stage, time, &[key])
 }
 
-/// The same for a burst, which counts until its last caller is served.
-pub(super) fn measure_burst(
+/// The same with many items, of which each program sells its own part.
+pub(super) fn measure_many_items(
     callers: Callers,
     programs: &mut [Program],
     stage: &Stage,
-    arrival: Duration,
+    time: Duration,
 ) -> Result<Vec<f64>, Trouble> {
-    let key = new_item(stage.only()?);
-    let before = Costs::so_far(stage)?;
-    let began = Instant::now();
-    callers.start(programs, &key, arrival)?;
-    let mut outcomes = Outcomes::of(programs)?;
-    let rate = f64::from(outcomes.all) / began.elapsed().as_secs_f64();
-    let after = Costs::so_far(stage)?;
-    check_stock(stage.only()?, &key, outcomes.all)?;
-    // The programs count no timeout after the arrival, so only the sales can show one.
-    if usize::try_from(outcomes.all / callers.per_process)? < callers.processes {
-        return Err(format!("not every caller was served: {outcomes:?}").into());
+    let keys: Vec<String> = (0..ITEMS).map(|_| new_key()).collect();
+    fill_stock(stage.only()?, &keys);
+    let parts = keys.chunks(ITEMS.div_ceil(programs.len()));
+    for (program, part) in programs.chunks_mut(1).zip(parts) {
+        callers.start(program, &part.join(","), time)?;
     }
-    outcomes.held = outcomes.all;
-    figures(rate, &outcomes, &before, &after)
+    finish_round(callers, programs, stage, time, &keys)
 }
 
-fn figures(
-    speed: f64,
-    outcomes: &Outcomes,
-    before: &Costs,
-    after: &Costs,
+/// Waits for callers that have just started, checks the stock, and returns the figures.
+fn finish_round(
+    callers: Callers,
+    programs: &[Program],
+    stage: &Stage,
+    time: Duration,
+    keys: &[String],
 ) -> Result<Vec<f64>, Trouble> {
+    let costs = Costs::during(stage, callers.warm_up, time)?;
+    let outcomes = Outcomes::of(programs)?;
+    check_stock(stage.only()?, keys, outcomes.all)?;
     if outcomes.held == 0 {
         return Err(format!("nothing was sold: {outcomes:?}").into());
     }
-    if after.fsyncs == before.fsyncs {
-        return Err("no fsync was counted, so the server does not use the simulated disk".into());
-    }
     let sales = f64::from(outcomes.held);
     let timeouts = f64::from(outcomes.timeouts);
-    let per_sale = |count: u64| u32::try_from(count).map(|count| f64::from(count) / sales);
     Ok(vec![
-        speed,
+        sales / time.as_secs_f64(),
         f64::from(outcomes.longest_us) / 1e3,
         timeouts / (sales + timeouts) * 100.0,
         f64::from(outcomes.unknown),
-        per_sale(after.fsyncs - before.fsyncs)?,
-        per_sale(after.requests - before.requests)?,
-        (after.cpu - before.cpu).as_secs_f64() * 1e3 / sales,
+        f64::from(costs.fsyncs) / sales,
+        f64::from(costs.requests) / sales,
+        millis(costs.cpu) / sales,
     ])
 }
 
@@ -118,39 +102,81 @@ pub(super) fn measure_slowed(
 }
 
 /// The work of the primary.
-struct Costs {
-    fsyncs: u64,
-    requests: u64,
-    cpu: Duration,
+pub(super) struct Costs {
+    fsyncs: u32,
+    pub(super) requests: u32,
+    pub(super) cpu: Duration,
 }
 
 impl Costs {
+    /// Sleeps through the warm-up and the time, and returns the costs of the latter. Sales are
+    /// cheaper while the callers arrive and leave.
+    pub(super) fn during(
+        stage: &Stage,
+        warm_up: Duration,
+        time: Duration,
+    ) -> Result<Self, Trouble> {
+        thread::sleep(warm_up);
+        let before = Self::so_far(stage)?;
+        thread::sleep(time);
+        let after = Self::so_far(stage)?;
+        if after.fsyncs == before.fsyncs {
+            return Err(
+                "no fsync was counted: nothing was written, or not to the simulated disk".into()
+            );
+        }
+        Ok(Self {
+            fsyncs: after.fsyncs - before.fsyncs,
+            requests: after.requests - before.requests,
+            cpu: after.cpu - before.cpu,
+        })
+    }
+
     fn so_far(stage: &Stage) -> Result<Self, Trouble> {
         Ok(Self {
-            fsyncs: stage.fsyncs()?,
-            requests: stage.network.as_ref().ok_or("no proxy")?.requests(),
+            fsyncs: stage.fsyncs()?.try_into()?,
+            requests: stage.network.as_ref().ok_or("no proxy")?.requests().try_into()?,
             cpu: scheduled_time(stage.only()?.pid())?,
         })
     }
 }
 
 /// Stocks an item, and returns the key of its lock.
-fn new_item(server: &Server) -> String {
+pub(super) fn new_item(server: &Server) -> String {
     let key = new_key();
-    server.cmd(&["SET", &format!("{key}:stock"), &STOCK.to_string()]);
+    fill_stock(server, slice::from_ref(&key));
     key
 }
 
-/// There may be more orders than reported sales, since a call that failed may have sold.
-fn check_stock(server: &Server, key: &str, reported: u32) -> Result<(), Trouble> {
-    let left = server.cmd(&["GET", &format!("{key}:stock")]);
-    let taken = STOCK - left.text().ok_or("the stock is gone")?.parse::<i64>()?;
-    let orders = server.cmd(&["SCARD", &format!("{key}:orders")]).int();
-    if taken == orders && orders >= i64::from(reported) {
-        return Ok(());
-    }
-    Err(format!("the stock fell by {taken}, with {orders} orders and {reported} sales").into())
+/// Uses one command for all items, since each command waits for the disk.
+fn fill_stock(server: &Server, keys: &[String]) {
+    let pairs = keys.iter().flat_map(|key| [format!("{key}:stock"), STOCK.to_string()]);
+    let arguments: Vec<String> = pairs.collect();
+    let mut command = vec!["MSET"];
+    command.extend(arguments.iter().map(String::as_str));
+    server.cmd(&command);
 }
+
+/// There may be more orders than reported sales, since a call that failed may have sold.
+pub(super) fn check_stock(server: &Server, keys: &[String], reported: u32) -> Result<(), Trouble> {
+    let mut connection = server.raw();
+    let mut all_orders = 0;
+    for key in keys {
+        let left = connection.cmd(&["GET", &format!("{key}:stock")]);
+        let taken = STOCK - left.text().ok_or("the stock is gone")?.parse::<i64>()?;
+        let orders = connection.cmd(&["SCARD", &format!("{key}:orders")]).int();
+        if taken != orders {
+            return Err(format!("the stock of {key} fell by {taken}, with {orders} orders").into());
+        }
+        all_orders += orders;
+    }
+    if all_orders < i64::from(reported) {
+        return Err(format!("{reported} sales left only {all_orders} orders").into());
+    }
+    Ok(())
+}
+
+const ITEMS: usize = 1_000;
 
 /// More than any round sells.
 const STOCK: i64 = 1_000_000;
@@ -167,11 +193,12 @@ mod tests {
     #[test]
     fn a_lost_update_or_a_lost_sale_fails_the_round() {
         let server = Server::start(ServerKind::Redis70);
-        let key = new_item(&server);
+        let keys = [new_item(&server), new_item(&server)];
+        let [_, key] = &keys;
         server.cmd(&["SADD", &format!("{key}:orders"), "first"]);
-        assert!(check_stock(&server, &key, 1).is_err());
+        assert!(check_stock(&server, &keys, 1).is_err());
         server.cmd(&["DECR", &format!("{key}:stock")]);
-        let passes = [0, 1, 2].map(|reported| check_stock(&server, &key, reported).is_ok());
+        let passes = [0, 1, 2].map(|reported| check_stock(&server, &keys, reported).is_ok());
         assert_eq!(passes, [true, true, false]);
     }
 }

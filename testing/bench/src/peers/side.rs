@@ -21,6 +21,8 @@ pub(super) enum Side {
     Peer(Peer),
     /// [`GO_REDIS`] with pipelines in a sale.
     Tuned(Peer),
+    /// The same with a short pause between two tries.
+    TunedShortPause(Peer),
     /// [`BASELINE`] once more, to show the measurement error.
     Control(Peer),
 }
@@ -34,6 +36,7 @@ impl Side {
             Self::Peer(peer) => peer.name,
             Self::Before(before) => before.name,
             Self::Tuned(_) => GO_REDIS_TUNED,
+            Self::TunedShortPause(_) => GO_REDIS_TUNED_10MS,
             Self::Control(_) => CONTROL,
         }
     }
@@ -44,7 +47,7 @@ impl Side {
             Self::Tenure | Self::OnCluster => OURS,
             Self::Package(client) => client.name(),
             Self::Before(before) => before.client.name(),
-            Self::Tuned(_) => GO_REDIS_TUNED,
+            Self::Tuned(_) | Self::TunedShortPause(_) => GO_REDIS_TUNED,
             Self::Peer(peer) | Self::Control(peer) => peer.name,
         }
     }
@@ -62,6 +65,7 @@ impl Side {
             Self::Before(_) if matches!(row, BenchRow::Sale(Demand::Crowd, _)) => return false,
             Self::Tuned(_) if matches!(row, BenchRow::Sale(Demand::Singles, _)) => return false,
             Self::Before(_) | Self::Tuned(_) => return matches!(row, BenchRow::Sale(..)),
+            Self::TunedShortPause(_) => return row.has_buyers(),
             Self::Control(_) => return row.has_control(),
             Self::Peer(peer) => peer,
         };
@@ -70,7 +74,7 @@ impl Side {
             BenchRow::Burst => !SLOW_IN_A_BURST.contains(&peer.name),
             BenchRow::CycleApart => peer.is_rust() || peer.is_python() || peer.is_go(),
             // These rows compare designs, which other runtimes would only blur.
-            BenchRow::HotKey | BenchRow::Crash => peer.is_rust(),
+            BenchRow::HotKey => peer.is_rust(),
             BenchRow::Pairs | BenchRow::PairsRedis88 | BenchRow::PairsRedis70 => peer.is_rust(),
             BenchRow::FiveServers | BenchRow::FiveServersPairs => peer.kind == PeerKind::Quorum,
             BenchRow::Sale(..) | BenchRow::SlowServer => match peer.name {
@@ -88,7 +92,8 @@ impl Side {
     /// Whether its runtime compiles the code while it runs.
     pub(super) fn has_jit(self) -> bool {
         match self {
-            Self::Tenure | Self::OnCluster | Self::Before(_) | Self::Tuned(_) => false,
+            Self::Tenure | Self::OnCluster | Self::Before(_) => false,
+            Self::Tuned(_) | Self::TunedShortPause(_) => false,
             Self::Package(client) => client == OwnClient::Node,
             Self::Peer(peer) | Self::Control(peer) => peer.has_jit(),
         }
@@ -100,7 +105,8 @@ impl Side {
             Self::Tenure | Self::OnCluster => Ok(Command::new(env::current_exe()?)),
             Self::Package(client) => client.command(&python_of_peers()),
             Self::Before(before) => before.command().ok_or_else(|| "no program is named".into()),
-            Self::Peer(peer) | Self::Tuned(peer) | Self::Control(peer) => Ok(peer.command()),
+            Self::Peer(peer) | Self::Control(peer) => Ok(peer.command()),
+            Self::Tuned(peer) | Self::TunedShortPause(peer) => Ok(peer.command()),
         }
     }
 
@@ -146,7 +152,7 @@ pub(super) fn reference(row: BenchRow, side: &str) -> &'static str {
         return BASELINE;
     }
     let side = unbatched(side);
-    if side == GO_REDIS_TUNED {
+    if TUNED_LOCKS.contains(&side) {
         return GO_REDIS;
     }
     let side = Before::named(side).map_or(side, |before| before.client.name());
@@ -163,13 +169,7 @@ pub(super) fn is_ours(side: &str) -> bool {
 
 /// The name under which a side also sells in batches, if it does so in this row.
 pub(super) fn batched(side: &str, row: BenchRow) -> Option<&'static str> {
-    let has_batches = match row {
-        BenchRow::Sale(Demand::Workers | Demand::Crowd, _) => true,
-        // These rows show what our class costs when it has nothing to combine.
-        BenchRow::Sale(Demand::Lone | Demand::Singles, _) => side != GO_REDIS_TUNED,
-        _ => false,
-    };
-    if !has_batches {
+    if !matches!(row, BenchRow::Sale(demand, _) if demand != Demand::ManyItems) {
         return None;
     }
     with_batches(side)
@@ -185,12 +185,13 @@ fn unbatched(side: &str) -> &str {
     BATCHED_NAMES.into_iter().find(|(_, name)| *name == side).map_or(side, |(ordinary, _)| ordinary)
 }
 
-const BATCHED_NAMES: [(&str, &str); 5] = [
+const BATCHED_NAMES: [(&str, &str); 6] = [
     (TENURE, BATCHED_RUST),
     (TENURE_ASYNCIO, BATCHED_ASYNCIO),
     (TENURE_GO, BATCHED_GO),
     (TENURE_NODE, BATCHED_NODE),
     (GO_REDIS_TUNED, "go-redis-tuned-batched"),
+    (GO_REDIS_TUNED_10MS, "go-redis-tuned-10ms-batched"),
 ];
 
 pub(super) const BATCHED_RUST: &str = "tenure-batched";
@@ -212,6 +213,8 @@ pub(super) const PLAIN_LOCKS: [(&str, &str); 4] = [
     (TENURE_NODE, IOREDIS),
 ];
 
+pub(super) const TUNED_LOCKS: [&str; 2] = [GO_REDIS_TUNED, GO_REDIS_TUNED_10MS];
+
 pub(super) const TENURE: &str = "tenure";
 const ON_CLUSTER: &str = "tenure-cluster";
 pub(super) const TENURE_PYTHON: &str = OwnClient::Python.name();
@@ -221,7 +224,8 @@ pub(super) const TENURE_NODE: &str = OwnClient::Node.name();
 pub(super) const IOREDIS: &str = "ioredis";
 pub(super) const REDLOCK: &str = "redlock";
 pub(super) const GO_REDIS: &str = "go-redis";
-pub(super) const GO_REDIS_TUNED: &str = "go-redis-tuned";
+const GO_REDIS_TUNED: &str = "go-redis-tuned";
+const GO_REDIS_TUNED_10MS: &str = "go-redis-tuned-10ms";
 pub(super) const RUEIDISLOCK: &str = "rueidislock";
 pub(super) const REDSYNC: &str = "redsync";
 pub(super) const REDIS_PY: &str = "redis-py";

@@ -3,10 +3,10 @@
 use super::language::{Bilingual, Language};
 use super::record::{Record, RowRecord};
 use super::row::{
-    BenchRow, CYCLE, HOLDS, LONGEST_WAIT, Measure, PAIRS, SALE_FAST, SALE_REPLICAS, SALES,
-    SERVER_PER_HOLD, SERVER_PER_PAIR, SERVER_PER_SALE, WAIT_P50,
+    BUYERS_240, BenchRow, CALL_P50, CALL_P99, CYCLE, HOLDS, MANY_ITEMS, Measure, PAIRS, SALE_FAST,
+    SALE_REPLICAS, SALES, SERVER_PER_HOLD, SERVER_PER_PAIR, SERVER_PER_SALE,
 };
-use super::side::{BASELINE, GO_REDIS_TUNED, PLAIN_LOCKS, TENURE, with_batches};
+use super::side::{BASELINE, PLAIN_LOCKS, TENURE, TUNED_LOCKS, with_batches};
 use super::table::{range, ratio, shown};
 
 /// Our clients beside the plain locks and the tuned one. The ratios stand only in the full tables.
@@ -17,7 +17,7 @@ pub(super) fn summary(record: &Record, language: Language) -> String {
     ));
     let ours = PLAIN_LOCKS.map(|(ours, _)| ours);
     let plain = PLAIN_LOCKS.map(|(_, plain)| plain);
-    let columns: [&[&str]; 3] = [&ours, &plain, &[GO_REDIS_TUNED]];
+    let columns: [&[&str]; 3] = [&ours, &plain, &TUNED_LOCKS];
     let mut lines = vec![head.to_owned(), "|---|--:|--:|--:|".to_owned()];
     for (orders, Line(row, measure, title)) in SUMMARY {
         let Some(figures) = record.row(row) else { continue };
@@ -71,19 +71,25 @@ enum Orders {
 }
 
 /// The comparisons that decide for or against tenure.
-const SUMMARY: [(Orders, Line); 6] = [
+const SUMMARY: [(Orders, Line); 7] = [
     (Orders::One, Line(SALE_FAST, SALES, SALES.title)),
     (Orders::One, Line(SALE_REPLICAS, SALES, WITH_REPLICAS)),
     (Orders::Batch, Line(SALE_FAST, SALES, WITH_BATCHES)),
-    (Orders::One, Line(BenchRow::HotKeyFar, WAIT_P50, MEDIAN_WAIT)),
-    (Orders::One, Line(SALE_FAST, LONGEST_WAIT, LONGEST_WAIT.title)),
+    (Orders::One, Line(MANY_ITEMS, SALES, OF_MANY_ITEMS)),
     (Orders::One, Line(SALE_FAST, SERVER_PER_SALE, SERVER_PER_SALE.title)),
+    (Orders::One, Line(BUYERS_240, CALL_P50, MEDIAN_CALL)),
+    (Orders::One, Line(BUYERS_240, CALL_P99, SLOW_CALL)),
 ];
 
 const WITH_REPLICAS: Bilingual =
     Bilingual("sales per second, confirmed by two replicas", "每秒成交数，由两个副本确认");
 const WITH_BATCHES: Bilingual = Bilingual("sales per second, with batches", "每秒成交数，批量处理");
-const MEDIAN_WAIT: Bilingual = Bilingual("median wait, ms", "等待时间的中位数，ms");
+const OF_MANY_ITEMS: Bilingual =
+    Bilingual("sales per second, over 1000 items", "每秒成交数，1000 种商品");
+const MEDIAN_CALL: Bilingual =
+    Bilingual("240 buyers per second: median call, ms", "每秒 240 个买家：调用耗时的中位数，ms");
+const SLOW_CALL: Bilingual =
+    Bilingual("240 buyers per second: p99, ms", "每秒 240 个买家：p99，ms");
 
 const PRICE: [Line; 9] = [
     Line(BenchRow::CycleApart, CYCLE, FREE),
@@ -115,6 +121,6 @@ mod tests {
         let ours = PLAIN_LOCKS.map(|(ours, _)| ours);
         assert_eq!(cell(&figures, &SALES, &ours, Orders::One), "200–300");
         assert_eq!(cell(&figures, &SALES, &ours, Orders::Batch), "900");
-        assert_eq!(cell(&figures, &SALES, &[GO_REDIS_TUNED], Orders::One), "–");
+        assert_eq!(cell(&figures, &SALES, &TUNED_LOCKS, Orders::One), "–");
     }
 }

@@ -1,7 +1,7 @@
 //! A row of figures as a table in Markdown, and what it shows.
 
 use super::language::{Bilingual, Language};
-use super::record::RowRecord;
+use super::record::{Difference, RowRecord};
 use super::row::{BenchRow, FAILED_CALLS, Measure};
 use super::side::{BASELINE, CONTROL, TENURE, is_ours, reference};
 use crate::figures::median;
@@ -38,7 +38,8 @@ pub(super) fn table(row: BenchRow, record: &RowRecord, language: Language) -> St
     lines.join("\n").trim_end().to_owned()
 }
 
-/// The ratio of a side to another, marked as a tie if it is within the measurement error.
+/// The ratio of a side to another, with a mark unless the difference is clear. A mark keeps the
+/// ratio, so that it hides no loss.
 pub(super) fn ratio(
     record: &RowRecord,
     measure: &Measure,
@@ -47,18 +48,18 @@ pub(super) fn ratio(
     language: Language,
 ) -> Option<String> {
     let ratio = shown(record.ratio_to(measure, side, other)?);
-    if side != other && record.is_tie(measure, side, other) {
-        return Some(tie_with(&ratio, language));
+    if side == other {
+        return Some(ratio);
     }
-    Some(ratio)
-}
-
-/// A tie with the measured difference, so that it hides no loss.
-fn tie_with(difference: &str, language: Language) -> String {
-    match language {
-        Language::English => format!("tie ({difference})"),
-        Language::Chinese => format!("持平（{difference}）"),
-    }
+    let mark = match record.difference(measure, side, other)? {
+        Difference::Clear => return Some(ratio),
+        Difference::Tie => language.of(Bilingual("tie", "持平")),
+        Difference::Inconclusive => language.of(Bilingual("inconclusive", "无定论")),
+    };
+    Some(match language {
+        Language::English => format!("{mark} ({ratio})"),
+        Language::Chinese => format!("{mark}（{ratio}）"),
+    })
 }
 
 fn ratio_title(row: BenchRow, language: Language) -> String {
@@ -150,7 +151,7 @@ pub(super) fn shown(figure: f64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::peers::row::SALE_FAST;
+    use crate::peers::row::{SALE_FAST, SALES};
     use crate::peers::side::{GO_REDIS, TENURE_GO, TENURE_PYTHON};
 
     #[test]
@@ -169,6 +170,17 @@ mod tests {
         assert!(table.contains("| **tenure-go-batched** | 500 | 500–500 | 5.00 |"), "{table}");
         assert!(table.contains("| go-redis-tuned-batched | 600 | 600–600 | 6.00 |"), "{table}");
         assert!(table.ends_with("of tenure-go (unknown outcomes): 1."), "{table}");
+    }
+
+    #[test]
+    fn a_large_difference_with_overlapping_ranges_is_inconclusive_in_both_languages() {
+        let mut figures = RowRecord::default();
+        for (ours, plain) in [(46.0, 100.0), (46.0, 100.0), (50.0, 40.0)] {
+            figures.add(SALE_FAST, TENURE, &[ours]);
+            figures.add(SALE_FAST, BASELINE, &[plain]);
+        }
+        let cell = |language| ratio(&figures, &SALES, TENURE, BASELINE, language).unwrap();
+        assert_eq!(Language::ALL.map(cell), ["inconclusive (0.46)", "无定论（0.46）"]);
     }
 
     #[test]

@@ -57,7 +57,9 @@ func (p *program) obey(ctx context.Context, words []string) (string, error) {
 		newLock := func(key string) turns.Lock { return &inTurns{lock: p.client.Lock(key, p.options)} }
 		return turns.Loop(newLock, p.firstServer, words[1:])
 	case "sale":
-		return turns.Sale(turns.Seller{NewLock: p.newSaleLock, NewBatcher: p.newBatcher}, words[1:])
+		return turns.Sale(p.seller(), words[1:])
+	case "buyers":
+		return turns.Buyers(p.seller(), words[1:])
 	case "block":
 		fmt.Println("blocked")
 		for {

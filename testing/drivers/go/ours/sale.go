@@ -11,6 +11,10 @@ import (
 	"interop/turns"
 )
 
+func (p *program) seller() turns.Seller {
+	return turns.Seller{NewLock: p.newSaleLock, NewBatcher: p.newBatcher}
+}
+
 func (p *program) newSaleLock(key string) turns.SaleLock {
 	return &inSale{lock: p.client.Lock(key, p.options)}
 }

@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 )
@@ -39,9 +40,9 @@ var (
 	ErrSoldOut = errors.New("sold out")
 )
 
-// Sale sends callers with a deadline to one lock. The words follow the order's name.
+// Sale sends callers with a deadline to the locks of some items. The words follow the order's name.
 func Sale(seller Seller, words []string) (string, error) {
-	key, callers, warmUp := words[0], number(words[1]), Millis(words[4])
+	keys, callers, warmUp := strings.Split(words[0], ","), number(words[1]), Millis(words[4])
 	start := time.Now()
 	t := terms{
 		wait:  Millis(words[2]),
@@ -49,19 +50,26 @@ func Sale(seller Seller, words []string) (string, error) {
 		warm:  start.Add(warmUp),
 		end:   start.Add(warmUp + Millis(words[5])),
 	}
-	newCall, err := t.calls(seller, key, words[6], words[7])
-	if err != nil {
-		return "", err
+	var newCalls []func() saleCall
+	for _, key := range keys {
+		newCall, err := t.calls(seller, key, words[6], words[7])
+		if err != nil {
+			return "", err
+		}
+		newCalls = append(newCalls, newCall)
 	}
 	each := make([]outcomes, callers)
 	var running sync.WaitGroup
 	for caller := range callers {
-		call := newCall()
+		var calls []saleCall
+		for item := caller % len(keys); item < len(keys); item += callers {
+			calls = append(calls, newCalls[item]())
+		}
 		firstCall := start.Add(warmUp / 2 * time.Duration(caller) / time.Duration(callers))
 		running.Go(func() {
 			time.Sleep(time.Until(firstCall))
-			for time.Now().Before(t.end) {
-				t.buy(call, &each[caller])
+			for nth := 0; time.Now().Before(t.end); nth++ {
+				t.buy(calls[nth%len(calls)], &each[caller])
 			}
 		})
 	}

@@ -1,4 +1,4 @@
-// Package turns obeys the orders loop and sale, with the same code for tenure and for other libraries.
+// Package turns obeys the orders loop, sale and buyers, with the same code for tenure and for other libraries.
 package turns
 
 import (

@@ -1,5 +1,6 @@
 //! Holds locks with the lock libraries of Rust. `testing/drivers/README.md` describes the orders.
 
+mod buyers;
 mod libraries;
 mod sale;
 mod shop;
@@ -10,6 +11,7 @@ use std::env;
 use std::io::stdin;
 use std::time::Duration;
 
+use self::buyers::serve_buyers;
 use self::libraries::{Failure, Library, Lock, connect};
 use self::sale::sell;
 use self::turns::take_turns;
@@ -28,7 +30,8 @@ async fn main() -> Result<(), Failure> {
         let lock = locks.entry(words[1].to_owned()).or_insert_with(|| library.lock(words[1]));
         let answer = match words.as_slice() {
             ["loop", rest @ ..] => take_turns(|key| library.lock(key), &data, rest).await,
-            ["sale", key, rest @ ..] => sell(|| library.lock(key), &data, key, rest).await,
+            ["sale", keys, rest @ ..] => sell(|key| library.lock(key), &data, keys, rest).await,
+            ["buyers", rest @ ..] => serve_buyers(|key| library.lock(key), &data, rest).await,
             _ => obey(lock, words[0]).await,
         };
         println!("{}", answer.unwrap_or_else(|e| format!("failed {e}").replace('\n', "; ")));

@@ -1,4 +1,4 @@
-//! The order `sale`: callers at one lock, each of which polls until its deadline.
+//! The order `sale`: callers at the locks of some items, each of which polls until its deadline.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -13,27 +13,27 @@ use crate::turns::sleep;
 
 /// Returns the answer to a `sale`, when the last call has ended.
 pub async fn sell(
-    lock: impl Fn() -> Lock,
+    lock: impl Fn(&str) -> Lock,
     data: &MultiplexedConnection,
-    key: &str,
+    keys: &str,
     words: &[&str],
 ) -> Result<String, Failure> {
     let [numbers @ .., work, amount] = words else { return Err("a sale needs work".into()) };
     let numbers: Vec<u32> = numbers.iter().map(|word| word.parse()).collect::<Result<_, _>>()?;
     let [callers, times @ ..] = <[u32; 5]>::try_from(numbers).map_err(|_| "five numbers")?;
     let [wait, retry, warm_up, time] = times.map(|millis| Duration::from_millis(millis.into()));
-    let work = match *work {
-        "hold" => Work::Hold(Duration::from_millis(amount.parse()?)),
-        "sell" => Work::Sell(Shop::new(data.clone(), key, amount.parse()?)),
-        _ => return Err(format!("unknown work {work}").into()),
-    };
+    let keys: Vec<&str> = keys.split(',').collect();
     let start = Instant::now();
     let measured = start + warm_up..start + warm_up + time;
-    let terms = Terms { wait, retry, work, measured };
+    let terms = Terms { wait, retry, measured };
     let mut tasks = JoinSet::new();
     for caller in 0..callers {
         let first_call = start + warm_up / 2 * caller / callers;
-        tasks.spawn(call(lock(), first_call, terms.clone()));
+        let mut items = Vec::new();
+        for key in keys.iter().skip(caller as usize % keys.len()).step_by(callers as usize) {
+            items.push((lock(key), Work::read(work, amount, data, key)?));
+        }
+        tasks.spawn(call(items, first_call, terms.clone()));
     }
     let mut sum = Outcomes::default();
     for outcomes in tasks.join_all().await {
@@ -51,14 +51,29 @@ pub async fn sell(
 struct Terms {
     wait: Duration,
     retry: Duration,
-    work: Work,
     measured: Range<Instant>,
 }
 
 #[derive(Clone)]
-enum Work {
+pub enum Work {
     Hold(Duration),
     Sell(Shop),
+}
+
+impl Work {
+    /// Reads the two words of an order that name the work.
+    pub fn read(
+        name: &str,
+        amount: &str,
+        data: &MultiplexedConnection,
+        key: &str,
+    ) -> Result<Self, Failure> {
+        match name {
+            "hold" => Ok(Self::Hold(Duration::from_millis(amount.parse()?))),
+            "sell" => Ok(Self::Sell(Shop::new(data.clone(), key, amount.parse()?))),
+            _ => Err(format!("unknown work {name}").into()),
+        }
+    }
 }
 
 #[derive(Default)]
@@ -70,19 +85,24 @@ struct Outcomes {
     all: u32,
 }
 
-async fn call(mut lock: Lock, first_call: Instant, terms: Terms) -> Outcomes {
-    let Terms { wait, retry, mut work, measured } = terms;
+/// One caller, which takes its items in turn.
+async fn call(mut items: Vec<(Lock, Work)>, first_call: Instant, terms: Terms) -> Outcomes {
+    let Terms { wait, retry, measured } = terms;
     let mut outcomes = Outcomes::default();
     sleep_until(first_call).await;
-    while Instant::now() < measured.end {
+    for item in (0..items.len()).cycle() {
+        if Instant::now() >= measured.end {
+            break;
+        }
+        let (lock, work) = &mut items[item];
         let asked = Instant::now();
-        let acquired = poll(&mut lock, asked + wait, retry).await;
+        let acquired = poll(lock, asked + wait, retry).await;
         let answered = Instant::now();
         if answered >= measured.start {
             outcomes.longest = outcomes.longest.max(answered - asked);
         }
         match acquired {
-            Ok(true) => match work_and_release(&mut lock, &mut work).await {
+            Ok(true) => match work_and_release(lock, work).await {
                 Ok(()) => {
                     outcomes.all += 1;
                     outcomes.held += u32::from(measured.contains(&Instant::now()));
@@ -99,7 +119,7 @@ async fn call(mut lock: Lock, first_call: Instant, terms: Terms) -> Outcomes {
 }
 
 /// Returns false if the lock was busy until the deadline.
-async fn poll(lock: &mut Lock, deadline: Instant, retry: Duration) -> Result<bool, Failure> {
+pub async fn poll(lock: &mut Lock, deadline: Instant, retry: Duration) -> Result<bool, Failure> {
     while !lock.try_acquire().await? {
         let next_try = Instant::now() + retry.mul_f64(rand::random());
         sleep_until(next_try.min(deadline)).await;
@@ -110,7 +130,7 @@ async fn poll(lock: &mut Lock, deadline: Instant, retry: Duration) -> Result<boo
     Ok(true)
 }
 
-async fn work_and_release(lock: &mut Lock, work: &mut Work) -> Result<(), Failure> {
+pub async fn work_and_release(lock: &mut Lock, work: &mut Work) -> Result<(), Failure> {
     let worked = match work {
         Work::Hold(time) => {
             sleep(*time);

@@ -8,12 +8,11 @@ use tenure::blocking::Client;
 use tenure_testkit::{Deployment, Server, Setup};
 
 use crate::exclusion::late_calls;
+use crate::exclusion::{End, hand_over};
 use crate::pair::{Pair, Side};
 use crate::peers::PeerKind;
 use crate::toolchains::go_program;
-use crate::{
-    End, OwnClient, Peer, Program, Trouble, build_go_program, built, cases, hand_over, named, ports,
-};
+use crate::{OwnClient, Peer, Program, Trouble, build_go_program, built, cases, named, ports};
 
 /// Prints a line for each library. Returns whether all passed.
 pub(super) fn run() -> Result<bool, Trouble> {
