@@ -1,8 +1,8 @@
 //! Turns failures into Python's exceptions.
 //!
-//! Each interpreter of a process has its own exception classes, and mod_wsgi runs applications in
+//! Each interpreter of a process has its own exception classes, and `mod_wsgi` runs programs in
 //! sub-interpreters. So no static may cache a class, as `import_exception!` does. The exceptions are
-//! also created at once, since PyO3 may finish a lazy one in the main interpreter.
+//! also created at once, since `PyO3` may finish a lazy one in the main interpreter.
 
 use pyo3::{exceptions::PyRuntimeError, ffi, prelude::*, types::PyDict};
 use tenure::error::ErrorKind;
