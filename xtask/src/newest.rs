@@ -132,7 +132,8 @@ pub(crate) fn go(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
     let args = [&[manifest, "-mod=mod".to_owned()], invocation.args].concat();
     let with_newest = Invocation { args: &args, ..invocation };
     let of_client = go::test_with_recent_go_redis(with_newest);
-    of_client.and(go::test_integration(with_newest))
+    let with_other_libraries = go::test_integration(with_newest);
+    of_client.and(with_other_libraries)
 }
 
 fn new_directory(name: &str) -> Result<PathBuf, CommandFailure> {
