@@ -244,6 +244,7 @@ pub(crate) fn certificates_not_renewed(node: &str, cause: &str) {
 #[cfg(test)]
 mod tests {
     use std::{
+        collections::BTreeSet,
         fmt::{self, Write as _},
         sync::{Arc, Mutex},
     };
@@ -257,7 +258,7 @@ mod tests {
     use super::*;
     use crate::error::NodeErrorKind;
 
-    /// Writes every field down as a log would.
+    /// Writes every field down as a log would, with a span's name as its message.
     #[derive(Clone, Default)]
     struct Log(Arc<Mutex<String>>);
 
@@ -277,6 +278,7 @@ mod tests {
         }
 
         fn new_span(&self, span: &Attributes<'_>) -> Id {
+            write!(self.0.lock().unwrap(), "message={} ", span.metadata().name()).unwrap();
             span.record(&mut self.clone());
             Id::from_u64(1)
         }
@@ -322,5 +324,95 @@ mod tests {
         let log = log.0.lock().unwrap().clone();
         assert!(log.matches("forged").count() >= 13, "{log:?}");
         assert!(log.chars().all(Shown::is_plain), "{log:?}");
+    }
+
+    /// The message of an event or the name of a span, and the names of its fields.
+    type Entry<'a> = (&'a str, Vec<&'a str>);
+
+    /// Splits what [`Log`] wrote into entries. No value may contain `=`.
+    fn logged(log: &str) -> BTreeSet<Entry<'_>> {
+        let entries = log.split("message=").skip(1).map(|entry| {
+            // Each part before a `=` ends with the name of a field.
+            let mut parts: Vec<_> =
+                entry.split('=').map(|it| it.rsplit_once(' ').unwrap()).collect();
+            parts.pop();
+            (parts[0].0, parts.iter().map(|(_, name)| *name).collect())
+        });
+        entries.collect()
+    }
+
+    /// The parts of a text that stand between backticks.
+    fn quoted(text: &str) -> Vec<&str> {
+        text.split('`').skip(1).step_by(2).collect()
+    }
+
+    /// The events and spans that `docs/metrics.md` lists for this module.
+    fn documented() -> BTreeSet<Entry<'static>> {
+        let page = include_str!("../../../docs/metrics.md");
+        let (_, logs) = page.split_once("\n## Logs\n").unwrap();
+        let (events, warnings) = logs.split_once("\n## Warnings about servers\n").unwrap();
+        let rows = |section: &'static str| {
+            let rows = section.lines().filter(|line| line.starts_with("| `"));
+            rows.map(|row| row.split(" | ").map(quoted).collect::<Vec<_>>())
+        };
+        let quoted_after =
+            |start: &str| quoted(logs.split_once(start).unwrap().1.lines().next().unwrap());
+
+        let mut entries: BTreeSet<_> =
+            rows(events).map(|row| (row[0][0], row[2].clone())).collect();
+        let fields = quoted_after("The event's field ");
+        entries.extend(rows(warnings).filter_map(|row| Some((*row[2].first()?, fields.clone()))));
+        let mut fields = quoted_after("Its field ");
+        fields.retain(|name| !["B", "C"].contains(name));
+        entries.insert((quoted_after("`tenure.node.level` warns ")[0], fields));
+        entries.retain(|(message, _)| cfg!(feature = "tls") || !message.contains("certificates"));
+        entries
+    }
+
+    /// `tracing` names a field after its variable, so a rename can change a log in silence.
+    #[test]
+    fn messages_and_fields_are_the_documented_ones() {
+        let (key, class): (_, Class) = (LockKey::new("key").unwrap(), "class".into());
+        let holder = Holder::ForeignType("hash".into());
+        let error = NodeError::new(&"a".into(), NodeErrorKind::Refused).with_source("cause");
+        let fencing_token = FencingToken::new(1).unwrap();
+        let log = Log::default();
+        tracing::subscriber::with_default(log.clone(), || {
+            drop(acquisition(&key, &class));
+            drop(work(&key, fencing_token));
+            acquired(&key, &class, fencing_token, Duration::ZERO);
+            contended(&key, &class, &holder);
+            held_without_end(&key, &class, &holder);
+            for flag in [false, true] {
+                indeterminate(&key, &class, &error, flag);
+                renewal_failed(&key, &class, &error, flag);
+                node_lost(&error, flag);
+            }
+            lost(&key, &class, &LossReason::Taken { holder: holder.clone() });
+            held_again(&key, &class);
+            released(&key, &class, fencing_token, Duration::ZERO);
+            release_unconfirmed(&key, &error);
+            off_schedule(&key);
+            unwise_address("warning");
+            for warning in [
+                NodeWarning::Restarted,
+                NodeWarning::Unmarked,
+                NodeWarning::RunHidden,
+                NodeWarning::SameServer,
+                NodeWarning::NotPrimary,
+                NodeWarning::ClockStepped,
+                NodeWarning::NumberAhead,
+                NodeWarning::Evicts,
+            ] {
+                node_warning("a", warning, "cause");
+            }
+            level("a", Level::B);
+            primary_replaced("a", "b");
+            login_not_renewed(&error);
+            #[cfg(feature = "tls")]
+            certificates_not_renewed("a", "cause");
+        });
+        let log = log.0.lock().unwrap().clone();
+        assert_eq!(logged(&log), documented());
     }
 }
