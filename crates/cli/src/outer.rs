@@ -6,7 +6,7 @@ use tenure::{FencingToken, Holder, Inspection, Lease, LockKey, Token};
 
 use crate::{args::Prefix, duration};
 
-/// The variable with the fencing numbers of all locks that are held around a command, separated by
+/// The variable with the fencing tokens of all locks that are held around a command, separated by
 /// commas.
 pub(crate) const OUTER_FENCES: &str = "TENURE_OUTER_FENCES";
 
@@ -15,7 +15,7 @@ pub(crate) const TTL_MS: &str = "TENURE_TTL_MS";
 
 /// The value of the variable for a command under these leases.
 pub(crate) fn with_outer_fences(leases: &[Lease]) -> String {
-    let outer = env::var(OUTER_FENCES).ok().filter(|numbers| !numbers.is_empty());
+    let outer = env::var(OUTER_FENCES).ok().filter(|fencing_tokens| !fencing_tokens.is_empty());
     let own = leases.iter().map(|lease| lease.fencing_token().to_string());
     outer.into_iter().chain(own).collect::<Vec<_>>().join(",")
 }
@@ -49,10 +49,10 @@ pub(crate) fn token(key: &LockKey) -> Option<Token> {
     env::var(variable("TOKEN", index)).ok()?.trim().parse().ok()
 }
 
-/// The number with which the nearest outer run holds this key.
-pub(crate) fn number(key: &LockKey) -> Option<FencingToken> {
-    let number = env::var(variable("FENCE", index_of(key)?)).ok()?;
-    FencingToken::new(number.parse().ok()?)
+/// The fencing token with which the nearest outer run holds this key.
+pub(crate) fn fencing_token(key: &LockKey) -> Option<FencingToken> {
+    let fencing_token = env::var(variable("FENCE", index_of(key)?)).ok()?;
+    FencingToken::new(fencing_token.parse().ok()?)
 }
 
 /// The TTL with which the nearest outer run renews this key. `None` for the hold of a script.
@@ -63,20 +63,20 @@ pub(crate) fn ttl(key: &LockKey) -> Option<Duration> {
 
 /// Whether this process is a part of the work under this lock, or under one of its shares.
 pub(crate) fn holds(key: &LockKey, now: &Inspection) -> bool {
-    has_last_number(now) || has_listed_share(key, now)
+    has_last_fencing_token(now) || has_listed_share(key, now)
 }
 
-/// Servers draw numbers from a clock in microseconds, so no other lock has the same.
-fn has_last_number(now: &Inspection) -> bool {
+/// Servers draw fencing tokens from a clock in microseconds, so no other lock has the same.
+fn has_last_fencing_token(now: &Inspection) -> bool {
     if now.held.as_ref().is_none_or(|held| held.holder.is_foreign()) {
         return false;
     }
-    let Some(number) = now.last_number else { return false };
+    let Some(fencing_token) = now.last_number else { return false };
     let outer = env::var(OUTER_FENCES).unwrap_or_default();
-    outer.split(',').any(|one| one.parse() == Ok(number.get()))
+    outer.split(',').any(|one| one.parse() == Ok(fencing_token.get()))
 }
 
-/// Only the latest share has the last number. The others are recognised by their labels.
+/// Only the latest share has the last fencing token. The others are recognised by their labels.
 fn has_listed_share(key: &LockKey, now: &Inspection) -> bool {
     let Some(shares) = &now.shares else { return false };
     let Some(token) = index_of(key).and_then(|_| token(key)) else { return false };

@@ -5,8 +5,8 @@ use std::{fmt, time::Duration};
 /// A number that grows with each acquisition of a lock; the *resource* checks it.
 ///
 /// A holder that was paused past the end of its lease does not know that it lost the lock. A
-/// resource that remembers the largest number it has seen can reject the smaller one. Numbers are
-/// below 2^53, so they fit an SQL `BIGINT` and are exact in JSON and in Lua.
+/// resource that remembers the largest fencing token it has seen can reject the smaller one.
+/// Fencing tokens are below 2^53, so they fit an SQL `BIGINT` and are exact in JSON and in Lua.
 ///
 /// ```
 /// # use tenure_core as tenure;
@@ -19,13 +19,14 @@ use std::{fmt, time::Duration};
 pub struct FencingToken(u64);
 
 impl FencingToken {
-    /// The largest number, 2^53 - 1. Lua scripts compute in doubles, which are exact up to here.
+    /// The largest fencing token, 2^53 - 1. Lua scripts compute in doubles, which are exact up to
+    /// here.
     pub const MAX: Self = Self((1 << 53) - 1);
 
-    /// The smallest number, below that of every grant.
+    /// The smallest fencing token, below that of every grant.
     pub const MIN: Self = Self(0);
 
-    /// The smallest number that a message can carry.
+    /// The smallest fencing token that a message can carry.
     pub(crate) const FIRST: Self = Self(1);
 
     /// The earlier name of [`FencingToken::MIN`].
@@ -44,7 +45,7 @@ impl FencingToken {
         self.0
     }
 
-    /// Parses a number as servers store it: positive, without a sign or leading zeros.
+    /// Parses a fencing token as servers store it: positive, without a sign or leading zeros.
     pub(crate) fn parse(digits: &[u8]) -> Option<Self> {
         let [b'1'..=b'9', ..] = digits else { return None };
         Self::new(std::str::from_utf8(digits).ok()?.parse().ok()?)
@@ -58,15 +59,15 @@ impl fmt::Display for FencingToken {
 }
 
 impl From<FencingToken> for u64 {
-    fn from(number: FencingToken) -> Self {
-        number.0
+    fn from(fencing_token: FencingToken) -> Self {
+        fencing_token.0
     }
 }
 
-/// For signed database columns. Exact: no number exceeds 2^53 - 1.
+/// For signed database columns. Exact: no fencing token exceeds 2^53 - 1.
 impl From<FencingToken> for i64 {
-    fn from(number: FencingToken) -> Self {
-        number.0.cast_signed()
+    fn from(fencing_token: FencingToken) -> Self {
+        fencing_token.0.cast_signed()
     }
 }
 
@@ -91,10 +92,10 @@ pub enum FenceFault {
     /// zeros.
     #[error("the fence key does not hold a number from 1 to 2^53 - 1")]
     Value,
-    /// The fence key holds the largest number, so there is no next one.
+    /// The fence key holds the largest fencing token, so there is no next one.
     #[error("the fence key holds 2^53 - 1, the largest possible number")]
     Exhausted,
-    /// The number to write is far ahead of the node's clock, so it was not written.
+    /// The fencing token to write is far ahead of the node's clock, so it was not written.
     #[error("it did not accept a number more than an hour ahead of its clock")]
     Ahead,
     /// The queue key, not the fence key, holds a value that is not a sorted set.
@@ -105,80 +106,82 @@ pub enum FenceFault {
     Record,
 }
 
-/// The number of the next grant: at least one more than the last, and at least `least`, which is
-/// the node's clock in µs or a proposal ([`least_number`]).
+/// The fencing token of the next grant: at least one more than the last, and at least `least`,
+/// which is the node's clock in µs or a proposal ([`least_fencing_token`]).
 ///
-/// The clock keeps numbers growing if the counter is lost (by a flush, a failover, or the end of
-/// the fence key's TTL). The counter keeps them growing if the clock steps back. Clients with a
-/// wrong clock do no harm, since the server's own clock is used.
+/// The clock keeps fencing tokens growing if the counter is lost (by a flush, a failover, or the
+/// end of the fence key's TTL). The counter keeps them growing if the clock steps back. Clients
+/// with a wrong clock do no harm, since the server's own clock is used.
 ///
 /// # Errors
 ///
-/// [`FenceFault::Exhausted`] if the next number would exceed [`FencingToken::MAX`].
-pub const fn next_number(last: u64, least: u64) -> Result<FencingToken, FenceFault> {
+/// [`FenceFault::Exhausted`] if the next fencing token would exceed [`FencingToken::MAX`].
+pub const fn next_fencing_token(last: u64, least: u64) -> Result<FencingToken, FenceFault> {
     let next = last.saturating_add(1);
     let next = if least > next { least } else { next };
     match FencingToken::new(next) {
-        Some(number) => Ok(number),
+        Some(fencing_token) => Ok(fencing_token),
         None => Err(FenceFault::Exhausted),
     }
 }
 
-/// The lower bound of the next number: the node's clock or, with several nodes, the number that was
-/// proposed to all of them.
+/// The lower bound of the next fencing token: the node's clock or, with several nodes, the fencing
+/// token that was proposed to all of them.
 ///
 /// The proposal is limited to [`MAX_CLOCK_DISTANCE`] around the node's own clock. A client whose
-/// clock is far ahead must not use up the numbers. A client whose clock is far behind must not get
-/// a smaller number than an earlier grant that the node has forgotten.
+/// clock is far ahead must not use up the fencing tokens. A client whose clock is far behind must
+/// not get a smaller fencing token than an earlier grant that the node has forgotten.
 #[must_use]
 #[expect(clippy::cast_possible_truncation, reason = "an hour in microseconds fits")]
-pub fn least_number(proposal: Option<FencingToken>, wall_us: u64) -> u64 {
+pub fn least_fencing_token(proposal: Option<FencingToken>, wall_us: u64) -> u64 {
     let apart = MAX_CLOCK_DISTANCE.as_micros() as u64;
     let least = wall_us.saturating_sub(apart);
     let most = wall_us.saturating_add(apart);
     proposal.map_or(wall_us, |proposal| proposal.get().clamp(least, most))
 }
 
-/// Whether a number is too far ahead to be written to a node: more than [`MAX_CLOCK_DISTANCE`]
-/// above both its clock and its last number.
+/// Whether a fencing token is too far ahead to be written to a node: more than
+/// [`MAX_CLOCK_DISTANCE`] above both its clock and its last fencing token.
 ///
 /// If one counter is damaged, or came from a clock that was far ahead, it must not spread to the
-/// other nodes: no numbers might be left, or all of them would stay ahead as long as the counter
-/// lives. A node whose own numbers are ahead already, because its clock stepped back, simply
-/// continues from them.
+/// other nodes: no fencing tokens might be left, or all of them would stay ahead as long as the
+/// counter lives. A node whose own fencing tokens are ahead already, because its clock stepped
+/// back, simply continues from them.
 #[must_use]
 #[expect(clippy::cast_possible_truncation, reason = "an hour in microseconds fits")]
-pub fn is_far_ahead(number: FencingToken, last: Option<FencingToken>, wall_us: u64) -> bool {
+pub fn is_far_ahead(fencing_token: FencingToken, last: Option<FencingToken>, wall_us: u64) -> bool {
     let from = last.map_or(wall_us, |last| last.get().max(wall_us));
-    number.get() > from.saturating_add(MAX_CLOCK_DISTANCE.as_micros() as u64)
+    fencing_token.get() > from.saturating_add(MAX_CLOCK_DISTANCE.as_micros() as u64)
 }
 
-/// The number that `needed` nodes can agree on, given the numbers of their grants: the largest that
-/// is not far ahead of the smallest one that `needed` nodes can have. `None` if there are fewer
-/// grants.
+/// The fencing token that `needed` nodes can agree on, given the fencing tokens of their grants:
+/// the largest that is not far ahead of the smallest one that `needed` nodes can have. `None` if
+/// there are fewer grants.
 ///
-/// It is never below a number that `needed` nodes already had.
+/// It is never below a fencing token that `needed` nodes already had.
 #[must_use]
 pub fn agreeable(
-    numbers: impl Iterator<Item = FencingToken>,
+    fencing_tokens: impl Iterator<Item = FencingToken>,
     needed: usize,
 ) -> Option<FencingToken> {
-    let mut numbers: Vec<_> = numbers.collect();
-    numbers.sort_unstable();
-    let least = *numbers.get(needed.checked_sub(1)?)?;
-    numbers.into_iter().rfind(|number| !is_far_ahead(*number, None, least.get()))
+    let mut fencing_tokens: Vec<_> = fencing_tokens.collect();
+    fencing_tokens.sort_unstable();
+    let least = *fencing_tokens.get(needed.checked_sub(1)?)?;
+    fencing_tokens
+        .into_iter()
+        .rfind(|fencing_token| !is_far_ahead(*fencing_token, None, least.get()))
 }
 
-/// How far a proposal may be from a node's clock. A node keeps its last number for longer than
-/// this: see [`Retention::for_votes`](crate::Retention::for_votes).
+/// How far a proposal may be from a node's clock. A node keeps its last fencing token for longer
+/// than this: see [`Retention::for_votes`](crate::Retention::for_votes).
 pub const MAX_CLOCK_DISTANCE: Duration = Duration::from_secs(60 * 60);
 
-/// The number that an attempt proposes to several nodes: their clock in microseconds, as the client
-/// estimates it, and more than any number the client has seen for this lock, unless that is far
-/// ahead.
+/// The fencing token that an attempt proposes to several nodes: their clock in microseconds, as the
+/// client estimates it, and more than any fencing token the client has seen for this lock, unless
+/// that is far ahead.
 ///
-/// With a proposal, nodes with different last numbers grant the same number, so one round trip is
-/// enough.
+/// With a proposal, nodes with different last fencing tokens grant the same fencing token, so one
+/// round trip is enough.
 #[must_use]
 pub fn proposal(seen: Option<FencingToken>, wall_us: u64) -> FencingToken {
     let seen = seen.filter(|seen| !is_far_ahead(*seen, None, wall_us));
@@ -192,10 +195,10 @@ mod tests {
 
     #[test]
     fn numbers_grow_by_counter_and_by_clock() {
-        assert_eq!(next_number(0, 1_000), Ok(FencingToken(1_000)));
-        assert_eq!(next_number(1_000, 1_000), Ok(FencingToken(1_001)));
-        // A clock that steps back never takes the number back.
-        assert_eq!(next_number(5_000, 1_000), Ok(FencingToken(5_001)));
+        assert_eq!(next_fencing_token(0, 1_000), Ok(FencingToken(1_000)));
+        assert_eq!(next_fencing_token(1_000, 1_000), Ok(FencingToken(1_001)));
+        // A clock that steps back never takes the fencing token back.
+        assert_eq!(next_fencing_token(5_000, 1_000), Ok(FencingToken(5_001)));
     }
 
     #[test]
@@ -207,12 +210,12 @@ mod tests {
     #[test]
     fn proposals_replace_the_clock_within_bounds() {
         let hour = 3_600_000_000;
-        assert_eq!(least_number(None, 1_000), 1_000);
-        assert_eq!(least_number(Some(FencingToken(7)), 1_000), 7);
-        assert_eq!(least_number(Some(FencingToken(7)), 7 + hour), 7);
-        assert_eq!(least_number(Some(FencingToken(7)), 8 + hour), 8);
-        assert_eq!(least_number(Some(FencingToken(1_000 + hour)), 1_000), 1_000 + hour);
-        assert_eq!(least_number(Some(FencingToken(1_001 + hour)), 1_000), 1_000 + hour);
+        assert_eq!(least_fencing_token(None, 1_000), 1_000);
+        assert_eq!(least_fencing_token(Some(FencingToken(7)), 1_000), 7);
+        assert_eq!(least_fencing_token(Some(FencingToken(7)), 7 + hour), 7);
+        assert_eq!(least_fencing_token(Some(FencingToken(7)), 8 + hour), 8);
+        assert_eq!(least_fencing_token(Some(FencingToken(1_000 + hour)), 1_000), 1_000 + hour);
+        assert_eq!(least_fencing_token(Some(FencingToken(1_001 + hour)), 1_000), 1_000 + hour);
         assert_eq!(proposal(None, 1_000).get(), 1_000);
         assert_eq!(proposal(Some(FencingToken(999)), 1_000).get(), 1_000);
         assert_eq!(proposal(Some(FencingToken(1_000)), 1_000).get(), 1_001);
@@ -225,14 +228,15 @@ mod tests {
     #[test]
     fn a_number_far_ahead_affects_only_its_own_node() {
         let hour = 3_600_000_000;
-        let number = |number| FencingToken(number);
-        assert!(!is_far_ahead(number(1_000 + hour), None, 1_000));
-        assert!(is_far_ahead(number(1_001 + hour), None, 1_000));
-        assert!(!is_far_ahead(number(1_001 + hour), Some(number(1_001)), 1_000));
-        assert!(is_far_ahead(number(1_001 + hour), Some(number(999)), 1_000));
+        let fencing_token = |fencing_token| FencingToken(fencing_token);
+        assert!(!is_far_ahead(fencing_token(1_000 + hour), None, 1_000));
+        assert!(is_far_ahead(fencing_token(1_001 + hour), None, 1_000));
+        assert!(!is_far_ahead(fencing_token(1_001 + hour), Some(fencing_token(1_001)), 1_000));
+        assert!(is_far_ahead(fencing_token(1_001 + hour), Some(fencing_token(999)), 1_000));
         assert!(!is_far_ahead(FencingToken::MAX, None, u64::MAX));
-        let of = |numbers: &[u64], needed| {
-            agreeable(numbers.iter().copied().map(FencingToken), needed).map(FencingToken::get)
+        let of = |fencing_tokens: &[u64], needed| {
+            agreeable(fencing_tokens.iter().copied().map(FencingToken), needed)
+                .map(FencingToken::get)
         };
         assert_eq!(of(&[5, 7, 6], 2), Some(7));
         assert_eq!(of(&[5, 5 + hour, 5 + 2 * hour], 1), Some(5 + hour));
@@ -244,9 +248,9 @@ mod tests {
     #[test]
     fn after_the_maximum_there_is_no_number() {
         let max = FencingToken::MAX.get();
-        assert_eq!(next_number(max - 1, 0), Ok(FencingToken::MAX));
-        assert_eq!(next_number(max, 0), Err(FenceFault::Exhausted));
-        assert_eq!(next_number(u64::MAX, 0), Err(FenceFault::Exhausted));
+        assert_eq!(next_fencing_token(max - 1, 0), Ok(FencingToken::MAX));
+        assert_eq!(next_fencing_token(max, 0), Err(FenceFault::Exhausted));
+        assert_eq!(next_fencing_token(u64::MAX, 0), Err(FenceFault::Exhausted));
         assert_eq!(FencingToken::new(max + 1), None);
     }
 }

@@ -119,7 +119,7 @@ pub struct Inspection {
     /// The readers or the holders of permits, if they hold the lock together. The holder is then
     /// named `shared`.
     pub shares: Option<Shares>,
-    /// The number of the last grant, if the fence key exists and is valid.
+    /// The fencing token of the last grant, if the fence key exists and is valid.
     pub last_number: Option<FencingToken>,
     /// Why a free lock cannot be acquired.
     pub fault: Option<FenceFault>,
@@ -143,8 +143,8 @@ impl Inspection {
     pub const MOST_WAITERS: usize = Self::MAX_WAITERS;
 
     /// How long the holder has held the lock, by the server's clock, which its fencing token came
-    /// from. `None` if the lock is free, or held by shares or by another library, or if the number
-    /// is not a plausible time.
+    /// from. `None` if the lock is free, or held by shares or by another library, or if the fencing
+    /// token is not a plausible time.
     #[must_use]
     pub fn held_for(&self) -> Option<Duration> {
         if self.held.as_ref()?.holder.is_foreign() || self.shares.is_some() {
@@ -175,13 +175,13 @@ impl Inspection {
     }
 }
 
-/// How long ago a server drew a number from its clock; `None` if the number is not a time.
+/// How long ago a server drew a fencing token from its clock; `None` if it is not a time.
 pub(crate) fn age(drawn_us: u64, wall_us: u64) -> Option<Duration> {
     let age = wall_us.checked_sub(drawn_us).map(Duration::from_micros);
     age.filter(|age| *age < MAX_HOLD)
 }
 
-/// A number that is older than this did not come from a clock.
+/// A fencing token that is older than this did not come from a clock.
 const MAX_HOLD: Duration = Duration::from_secs(365 * 86_400);
 
 #[cfg(test)]

@@ -139,12 +139,19 @@ impl JobRecord {
     /// Creates the record of a run that begins now.
     #[must_use]
     pub const fn started(
-        number: FencingToken,
+        fencing_token: FencingToken,
         period: u64,
         attempt: u32,
         holder: HolderLabel,
     ) -> Self {
-        Self { number, period, attempt, state: JobState::Started, holder, calendar: None }
+        Self {
+            number: fencing_token,
+            period,
+            attempt,
+            state: JobState::Started,
+            holder,
+            calendar: None,
+        }
     }
 
     /// The record as it is kept under [`RecordName::last`]. Clients that know no calendars read it
@@ -166,7 +173,7 @@ impl JobRecord {
         let text = std::str::from_utf8(bytes).ok().filter(|text| text.len() <= Self::MAX_BYTES)?;
         let mut words = text.splitn(8, ' ');
         let mut word = || words.next();
-        let number = FencingToken::new(word()?.parse().ok()?)?;
+        let fencing_token = FencingToken::new(word()?.parse().ok()?)?;
         let period = word()?.parse().ok()?;
         let attempt = word()?.parse().ok()?;
         let state = word()?;
@@ -182,7 +189,7 @@ impl JobRecord {
         };
         let holder = HolderLabel::from_encoded(word()?);
         let calendar = word().and_then(RecordedCalendar::read).map(Arc::new);
-        let record = Self { number, period, attempt, state, holder, calendar };
+        let record = Self { number: fencing_token, period, attempt, state, holder, calendar };
         // Only one spelling of each record is valid.
         (record.to_string() == text).then_some(record)
     }
@@ -250,8 +257,9 @@ impl JobTurn {
     }
 }
 
-/// Formats the record for storage: number, period, attempt, state, milliseconds, exit code and
-/// label, separated by spaces. A calendar adds the end of the period, the zone and the expression.
+/// Formats the record for storage: fencing token, period, attempt, state, milliseconds, exit code
+/// and label, separated by spaces. A calendar adds the end of the period, the zone and the
+/// expression.
 impl fmt::Display for JobRecord {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} {} {} ", self.number, self.period, self.attempt)?;

@@ -56,8 +56,8 @@ pub mod wire;
 pub use attempt::{Attempt, NodeState, Outcome, Vote};
 pub use backoff::Backoff;
 pub use fence::{
-    FenceFault, FencingToken, MAX_CLOCK_DISTANCE, agreeable, is_far_ahead, least_number,
-    next_number, proposal,
+    FenceFault, FencingToken, MAX_CLOCK_DISTANCE, agreeable, is_far_ahead, least_fencing_token,
+    next_fencing_token, proposal,
 };
 pub use holder::{Held, Holder, HolderLabel, LabelError, TtlLeft};
 pub use inspection::{Inspection, ShareHolder, Shares, Source, Waiter};

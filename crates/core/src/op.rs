@@ -11,7 +11,7 @@ use crate::{
 /// matched to another request.
 ///
 /// If the token of an acquisition, a resumption, a renewal or a release has the terms of a
-/// [`Share`](crate::Share), the op concerns that share. It then has no proposal, number or
+/// [`Share`](crate::Share), the op concerns that share. It then has no proposal, fencing token or
 /// cool-down. A renewal with a share has only shares, all of one lock.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_enums, reason = "every node must carry out every op")]
@@ -28,14 +28,14 @@ pub enum Op {
         policy: Policy,
         /// The TTL to set.
         ttl: Ttl,
-        /// With several nodes: the number that all of them should grant. The node then answers with
-        /// [`Reply::Voted`](crate::Reply::Voted).
+        /// With several nodes: the fencing token that all of them should grant. The node then
+        /// answers with [`Reply::Voted`](crate::Reply::Voted).
         proposal: Option<FencingToken>,
         /// How the caller waits, if it does.
         place: Option<Place>,
     },
-    /// Raise the node's last number to this one if this token holds the lock, so that nodes which
-    /// numbered an attempt differently agree. Creates no lock, and does not change its TTL.
+    /// Raise the node's last fencing token to this one if this token holds the lock, so that nodes
+    /// which numbered an attempt differently agree. Creates no lock, and does not change its TTL.
     Confirm(Confirm),
     /// Raise the TTL of each lease that its token still holds. Never lowers a TTL, never creates a
     /// key.
@@ -55,15 +55,15 @@ pub enum Op {
         leave_tombstone: bool,
         /// If the token holds the lock, keep the lock for a while instead of handing it over.
         cool_down: Option<CoolDown>,
-        /// With several nodes, if the token had the lock: the number of the lease. If the token
-        /// holds the lock, raise the node's last number to this one first, so that all nodes agree
-        /// on the next. After the release, notify the waiters on the lock's channel.
-        number: Option<FencingToken>,
+        /// With several nodes, if the token had the lock: the fencing token of the lease. If the
+        /// token holds the lock, raise the node's last fencing token to this one first, so that all
+        /// nodes agree on the next. After the release, notify the waiters on the lock's channel.
+        fencing_token: Option<FencingToken>,
         /// The callers of this client whose time has run out since its last report.
         timeouts: Option<Timeouts>,
     },
-    /// Raise the TTL if this token holds the lock, and return the lock's number. Never creates a
-    /// key.
+    /// Raise the TTL if this token holds the lock, and return the lock's fencing token. Never
+    /// creates a key.
     Resume {
         /// The lock.
         key: LockKey,
@@ -227,10 +227,10 @@ pub struct Confirm {
     pub token: Token,
     /// The settings of the caller's lock.
     pub policy: Policy,
-    /// The TTL of the lease; the number is kept for longer.
+    /// The TTL of the lease; the fencing token is kept for longer.
     pub ttl: Ttl,
-    /// The number.
-    pub number: FencingToken,
+    /// The fencing token.
+    pub fencing_token: FencingToken,
 }
 
 /// See [`Op::ForceRelease`].

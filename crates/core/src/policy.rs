@@ -46,8 +46,8 @@ pub enum OtherLibraries {
 
 /// How long the fence key outlives its lock, in whole milliseconds.
 ///
-/// Numbers follow the node's clock, so the key matters only if that clock steps back by more than
-/// the time between two holders.
+/// Fencing tokens follow the node's clock, so the key matters only if that clock steps back by more
+/// than the time between two holders.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Retention(u64);
 
@@ -73,7 +73,7 @@ impl Retention {
         u64::try_from(span.as_millis()).ok().map(Self)
     }
 
-    /// The retention on each of several nodes. A number there may be as much as
+    /// The retention on each of several nodes. A fencing token there may be as much as
     /// [`MAX_CLOCK_DISTANCE`] behind the node's clock, so the last one is needed for that much
     /// longer.
     #[must_use]
@@ -101,9 +101,9 @@ impl Retention {
     }
 
     /// The TTL of a fence key in milliseconds. The retention begins when the lock has ended, and
-    /// when the clock has passed the number.
-    pub(crate) fn fence_ms(self, lock_ms: u64, number: FencingToken, wall_us: u64) -> u64 {
-        let ahead_ms = number.get().saturating_sub(wall_us).div_ceil(1_000);
+    /// when the clock has passed the fencing token.
+    pub(crate) fn fence_ms(self, lock_ms: u64, fencing_token: FencingToken, wall_us: u64) -> u64 {
+        let ahead_ms = fencing_token.get().saturating_sub(wall_us).div_ceil(1_000);
         lock_ms.max(ahead_ms) + self.0
     }
 }

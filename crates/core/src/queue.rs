@@ -20,9 +20,9 @@ impl Channel {
 
     /// The channel of a new connection to a server, from 64 random bits.
     ///
-    /// Its end tells scripts that the client reads grants with a number. The first two releases
-    /// have channels like [`Channel::new`], and each reads only its own form of the message, so
-    /// scripts send both forms there.
+    /// Its end tells scripts that the client reads grants with a fencing token. The first two
+    /// releases have channels like [`Channel::new`], and each reads only its own form of the
+    /// message, so scripts send both forms there.
     #[must_use]
     pub fn of_connection(random: u64) -> Self {
         Self::named(&format!("tenure:{random:016x}:2"))
@@ -196,8 +196,8 @@ pub enum Notification {
         to: Channel,
         /// The waiter's token.
         token: Arc<str>,
-        /// The number of the grant. Without one, the waiter must confirm the grant.
-        number: Option<FencingToken>,
+        /// The fencing token of the grant. Without one, the waiter must confirm the grant.
+        fencing_token: Option<FencingToken>,
     },
     /// The lock was handed to another waiter. Poll when that grant ends, and name that waiter's
     /// channel as suspect.
@@ -231,8 +231,10 @@ impl Notification {
     #[must_use]
     pub fn text(&self) -> String {
         match self {
-            Self::Grant { token, number: Some(number), .. } => format!("g {token} {number}"),
-            Self::Grant { token, number: None, .. } => format!("g {token}"),
+            Self::Grant { token, fencing_token: Some(fencing_token), .. } => {
+                format!("g {token} {fencing_token}")
+            }
+            Self::Grant { token, fencing_token: None, .. } => format!("g {token}"),
             Self::SuccessorWatch { token, grant_ttl_ms, granted, .. } => {
                 format!("w {token} {grant_ttl_ms} {granted}")
             }
@@ -248,11 +250,11 @@ impl Notification {
         let notification = match (words.next()?, words.next()) {
             ("f", None) => Self::Free { to },
             ("g", Some(token)) => {
-                let number = match words.next() {
+                let fencing_token = match words.next() {
                     Some(digits) => Some(FencingToken::parse(digits.as_bytes())?),
                     None => None,
                 };
-                Self::Grant { to, token: token.into(), number }
+                Self::Grant { to, token: token.into(), fencing_token }
             }
             ("w", Some(token)) => Self::SuccessorWatch {
                 to,
@@ -335,8 +337,11 @@ mod tests {
     #[test]
     fn messages_round_trip() {
         let to = Channel::new(7);
-        let grant_with =
-            |number| Notification::Grant { to: to.clone(), token: "ab@h/1".into(), number };
+        let grant_with = |fencing_token| Notification::Grant {
+            to: to.clone(),
+            token: "ab@h/1".into(),
+            fencing_token,
+        };
         let grant = grant_with(FencingToken::new(7));
         let unnumbered = grant_with(None);
         let successor_watch = Notification::SuccessorWatch {

@@ -10,12 +10,12 @@ use crate::{
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_enums, reason = "every caller must face every answer")]
 pub enum Reply {
-    /// The token holds the lock, with this number.
+    /// The token holds the lock, with this fencing token.
     Granted(FencingToken),
     /// The token has a share.
     Shared {
-        /// The share's number, which is new with each such reply.
-        number: FencingToken,
+        /// The share's fencing token, which is new with each such reply.
+        fencing_token: FencingToken,
         /// One slot for each of its permits. No other share has them.
         slots: Vec<u32>,
     },
@@ -29,8 +29,9 @@ pub enum Reply {
         ticket: Ticket,
         /// The number of waiters before the caller.
         position: u64,
-        /// The number of the lock's last grant. A later grant to the caller has a larger one.
-        last_number: Option<FencingToken>,
+        /// The fencing token of the lock's last grant. A later grant to the caller has a larger
+        /// one.
+        last_fencing_token: Option<FencingToken>,
         /// The mean head start of a newcomer, while the lock is overloaded and its draws do not
         /// rest.
         spread: Option<Duration>,
@@ -49,8 +50,8 @@ pub enum Reply {
     Voted {
         /// The answer.
         reply: Box<Self>,
-        /// The number of the node's last grant, including this one.
-        last_number: Option<FencingToken>,
+        /// The fencing token of the node's last grant, including this one.
+        last_fencing_token: Option<FencingToken>,
         /// The node's wall clock, in microseconds since the epoch.
         wall_us: u64,
     },
@@ -159,14 +160,14 @@ pub enum PollAnswer {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_enums, reason = "every caller must face every answer")]
 pub enum Confirmation {
-    /// The token holds the lock, and this is now the node's last number: at least the requested
-    /// one.
+    /// The token holds the lock, and this is now the node's last fencing token: at least the
+    /// requested one.
     Ours(FencingToken),
     /// The key is gone.
     Gone,
     /// Another client holds the lock.
     Other(Held),
-    /// The token holds the lock, but the number could not be raised.
+    /// The token holds the lock, but the fencing token could not be raised.
     Faulty(FenceFault),
 }
 

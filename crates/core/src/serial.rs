@@ -1,4 +1,4 @@
-//! Feature `serde`: serialises a fencing number as a number, and a token as its text.
+//! Feature `serde`: serialises a fencing token as a number, and a token as its text.
 
 use serde_core::{
     Deserialize, Deserializer, Serialize, Serializer,
@@ -46,10 +46,10 @@ mod tests {
 
     #[test]
     fn a_number_and_a_token_round_trip_through_json() {
-        for number in [FencingToken::MIN, FencingToken::MAX] {
-            let json = to_string(&number).unwrap();
-            assert_eq!(json, number.to_string());
-            assert_eq!(from_str::<FencingToken>(&json).unwrap(), number);
+        for fencing_token in [FencingToken::MIN, FencingToken::MAX] {
+            let json = to_string(&fencing_token).unwrap();
+            assert_eq!(json, fencing_token.to_string());
+            assert_eq!(from_str::<FencingToken>(&json).unwrap(), fencing_token);
         }
         let token: Token = from_str(TEXT).unwrap();
         assert_eq!(Ok(&token), TEXT.trim_matches('"').parse().as_ref());

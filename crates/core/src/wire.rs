@@ -144,8 +144,8 @@ pub const fn waiter(holder: Holder, ticket: Ticket) -> Waiter {
     Waiter { holder, ticket, share: None, is_drawn: false }
 }
 
-/// The inspection of a lock without a holder, number, fault or queue, at this time of the server's
-/// wall clock.
+/// The inspection of a lock without a holder, fencing token, fault or queue, at this time of the
+/// server's wall clock.
 #[must_use]
 pub const fn inspection(wall_us: u64, source: Source) -> Inspection {
     Inspection {
@@ -161,11 +161,11 @@ pub const fn inspection(wall_us: u64, source: Source) -> Inspection {
     }
 }
 
-/// How long ago the lease with this number began, by the server's clock; `None` if the number is
-/// not a time.
+/// How long ago the lease with this fencing token began, by the server's clock; `None` if the
+/// fencing token is not a time.
 #[must_use]
-pub fn age(number: FencingToken, wall_us: u64) -> Option<Duration> {
-    inspection::age(number.get(), wall_us)
+pub fn age(fencing_token: FencingToken, wall_us: u64) -> Option<Duration> {
+    inspection::age(fencing_token.get(), wall_us)
 }
 
 /// The wall clock of the server that answered, in microseconds since the epoch.

@@ -64,12 +64,17 @@ pub(crate) fn acquisition(key: &LockKey, class: &Class) -> tracing::Span {
 }
 
 /// The span of work under a lock.
-pub(crate) fn work(key: &LockKey, number: FencingToken) -> tracing::Span {
-    tracing::debug_span!("work", %key, fencing_token = number.get())
+pub(crate) fn work(key: &LockKey, fencing_token: FencingToken) -> tracing::Span {
+    tracing::debug_span!("work", %key, fencing_token = fencing_token.get())
 }
 
-pub(crate) fn acquired(key: &LockKey, class: &Class, number: FencingToken, waited: Duration) {
-    let fencing_token = number.get();
+pub(crate) fn acquired(
+    key: &LockKey,
+    class: &Class,
+    fencing_token: FencingToken,
+    waited: Duration,
+) {
+    let fencing_token = fencing_token.get();
     tracing::debug!(%key, class = %shown(class), fencing_token, ?waited, "acquired");
     count!("tenure_acquired_total", class);
     measure!("tenure_wait_seconds", class, waited);
@@ -133,8 +138,8 @@ pub(crate) fn held_again(key: &LockKey, class: &Class) {
     count!("tenure_held_again_total", class);
 }
 
-pub(crate) fn released(key: &LockKey, class: &Class, number: FencingToken, held: Duration) {
-    let fencing_token = number.get();
+pub(crate) fn released(key: &LockKey, class: &Class, fencing_token: FencingToken, held: Duration) {
+    let fencing_token = fencing_token.get();
     tracing::debug!(%key, class = %shown(class), fencing_token, ?held, "released");
     count!("tenure_released_total", class);
     measure!("tenure_hold_seconds", class, held);
@@ -169,7 +174,7 @@ pub(crate) enum NodeWarning {
     NotPrimary,
     /// The server's wall clock was stepped, or slewed too fast.
     ClockStepped,
-    /// The server's last fencing number is far ahead of its clock.
+    /// The server's last fencing token is far ahead of its clock.
     NumberAhead,
     /// The server evicts keys when its memory is full.
     Evicts,
@@ -303,19 +308,19 @@ mod tests {
         let holder = Holder::ForeignType(odd.into());
         let reason = LossReason::Taken { holder: holder.clone() };
         let error = NodeError::new(&"a".into(), NodeErrorKind::Refused).with_source(odd);
-        let number = FencingToken::new(1).unwrap();
+        let fencing_token = FencingToken::new(1).unwrap();
         let log = Log::default();
         tracing::subscriber::with_default(log.clone(), || {
             drop(acquisition(&key, &class));
-            drop(work(&key, number));
-            acquired(&key, &class, number, Duration::ZERO);
+            drop(work(&key, fencing_token));
+            acquired(&key, &class, fencing_token, Duration::ZERO);
             contended(&key, &class, &holder);
             held_without_end(&key, &class, &holder);
             indeterminate(&key, &class, &error, false);
             renewal_failed(&key, &class, &error, false);
             lost(&key, &class, &reason);
             held_again(&key, &class);
-            released(&key, &class, number, Duration::ZERO);
+            released(&key, &class, fencing_token, Duration::ZERO);
             release_unconfirmed(&key, &error);
             node_lost(&error, true);
             node_lost(&error, false);

@@ -91,8 +91,8 @@ impl LockGuard {
     /// of this lock.
     ///
     /// It never changes, even after a loss. Permits and readers hold the lock together, so the
-    /// resource must compare their numbers per [`slot`](Self::slot): one gate for all of them would
-    /// reject live holders.
+    /// resource must compare their fencing tokens per [`slot`](Self::slot): one gate for all of
+    /// them would reject live holders.
     ///
     /// ```
     /// # smol::block_on(async {

@@ -343,7 +343,7 @@ fn release(token: Token) -> Op {
         entries: Vec::new(),
         leave_tombstone: false,
         cool_down: None,
-        number: None,
+        fencing_token: None,
         timeouts: None,
     }
 }

@@ -70,7 +70,7 @@ impl Names {
     }
 
     /// A number below all that are granted.
-    pub(crate) fn least_number(&self) -> FencingToken {
+    pub(crate) fn least_fencing_token(&self) -> FencingToken {
         FencingToken::new(EPOCH_US).expect("a number")
     }
 

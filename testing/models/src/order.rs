@@ -336,7 +336,7 @@ fn release(own: Token, who: usize, has_minimum_hold: bool, report: Option<u32>) 
         entries: vec![entry(who)],
         leave_tombstone: false,
         cool_down: has_minimum_hold.then(|| CoolDown { token: token(NOBODY), ms: SHORT_HOLD_MS }),
-        number: None,
+        fencing_token: None,
         timeouts: report.map(|count| Timeouts { count, longest_wait: MAX_SPREAD }),
     }
 }

@@ -65,12 +65,12 @@ pub enum PooledRule {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_enums, reason = "all rules that there are")]
 pub enum GrantRule {
-    /// The entry asks for the full TTL. An outdated one gets a second, and no number.
+    /// The entry asks for the full TTL. An outdated one gets a second, and no fencing token.
     FullTtl,
     /// The entry asks for a second, and the waiter plans to renew the key.
     Provisional,
-    /// As the first, but an outdated entry gets a number too, since its waiter's proof should be as
-    /// old.
+    /// As the first, but an outdated entry gets a fencing token too, since its waiter's proof
+    /// should be as old.
     AlwaysNumbered,
 }
 
@@ -122,14 +122,14 @@ struct Waiter {
     strays: u8,
     /// The arguments of [`GrantProof::new`].
     proof: Option<(u64, Option<FencingToken>)>,
-    /// The server and number of each grant that was announced.
+    /// The server and fencing token of each grant that was announced.
     notifications: Vec<(usize, FencingToken)>,
 }
 
 #[derive(Clone, Copy, Debug, Hash)]
 enum Answer {
     Granted { server: usize },
-    Queued { last_number: Option<FencingToken> },
+    Queued { last_fencing_token: Option<FencingToken> },
 }
 
 #[derive(Clone, Copy, Debug, Hash)]
@@ -146,7 +146,7 @@ enum PooledStep {
     RequestArrives { server: usize },
     StrayArrives { server: usize },
     AnswerArrives,
-    NotificationArrives { server: usize, number: FencingToken },
+    NotificationArrives { server: usize, fencing_token: FencingToken },
     HolderReleases { server: usize, is_subscribed: bool },
     OldScriptReleases { server: usize },
     RivalTries { server: usize, is_subscribed: bool },
@@ -181,8 +181,8 @@ impl World for PooledModel {
         if matches!(waiter.pending, Some((_, Some(_)))) {
             steps.push(PooledStep::AnswerArrives);
         }
-        for &(server, number) in &waiter.notifications {
-            steps.push(PooledStep::NotificationArrives { server, number });
+        for &(server, fencing_token) in &waiter.notifications {
+            steps.push(PooledStep::NotificationArrives { server, fencing_token });
         }
         for server in 0..state.servers.len() {
             if matches!(waiter.pending, Some((_, None))) {
@@ -224,7 +224,9 @@ impl World for PooledModel {
             PooledStep::RequestArrives { server } => {
                 let answer = match state.apply(server, true, &state.acquire(WAITER)) {
                     Reply::Granted(_) => Answer::Granted { server },
-                    Reply::Queued { last_number, .. } => Answer::Queued { last_number },
+                    Reply::Queued { last_fencing_token, .. } => {
+                        Answer::Queued { last_fencing_token }
+                    }
                     other => unreachable!("{other:?} for a waiter"),
                 };
                 state.waiter.pending.as_mut().expect("a request").1 = Some(answer);
@@ -234,7 +236,9 @@ impl World for PooledModel {
                 state.apply(server, true, &state.acquire(WAITER));
             }
             PooledStep::AnswerArrives => self.read_answer(state),
-            PooledStep::NotificationArrives { server, number } => state.rely_on(server, number),
+            PooledStep::NotificationArrives { server, fencing_token } => {
+                state.rely_on(server, fencing_token);
+            }
             PooledStep::HolderReleases { server, is_subscribed } => {
                 state.apply(server, is_subscribed, &release(HOLDER));
             }
@@ -273,14 +277,14 @@ impl PooledModel {
             Answer::Granted { server } => {
                 state.leases[WAITER] = Some(lease(server, sent, LEASE_MS));
             }
-            Answer::Queued { last_number } => {
+            Answer::Queued { last_fencing_token } => {
                 let from = match self.config.rule {
                     PooledRule::FirstRequest => (waiter.requests == 1).then_some(sent),
                     PooledRule::EachAnswer => (waiter.requests == waiter.answers).then_some(sent),
                     PooledRule::FirstAnswer => (waiter.answers == 1).then_some(sent),
                     PooledRule::FromArrival => (waiter.requests == 1).then_some(state.now_ms),
                 };
-                waiter.proof = from.map(|from| (from, last_number));
+                waiter.proof = from.map(|from| (from, last_fencing_token));
             }
         }
     }
@@ -291,18 +295,20 @@ impl PooledState {
         let at = node_time(self.now_ms);
         let (reply, notifications) = self.servers[server].apply(at, &|_| is_subscribed, op);
         for notification in notifications {
-            let Notification::Grant { mut number, .. } = notification else { continue };
+            let Notification::Grant { mut fencing_token, .. } = notification else { continue };
             if self.grants == GrantRule::AlwaysNumbered {
-                number = self.last_number(server);
+                fencing_token = self.last_fencing_token(server);
             }
-            // Without a number, the waiter asks again, as it may at any time.
-            self.waiter.notifications.extend(number.map(|number| (server, number)));
+            // Without a fencing token, the waiter asks again, as it may at any time.
+            self.waiter
+                .notifications
+                .extend(fencing_token.map(|fencing_token| (server, fencing_token)));
         }
         self.waiter.notifications.sort_unstable();
         reply
     }
 
-    fn last_number(&self, server: usize) -> Option<FencingToken> {
+    fn last_fencing_token(&self, server: usize) -> Option<FencingToken> {
         let StoredValue::Bytes(digits) = &self.servers[server].fence.as_ref()?.value else {
             return None;
         };
@@ -332,10 +338,10 @@ impl PooledState {
         Op::Acquire { key: key(), token: token(who), policy: policy(), ttl, proposal: None, place }
     }
 
-    fn rely_on(&mut self, server: usize, number: FencingToken) {
-        let Some((sent, last_number)) = self.waiter.proof else { return };
-        let proof = GrantProof::new(timestamp(sent), last_number);
-        if proof.covers(timestamp(self.now_ms), number, ttl(self.grant_ms())) {
+    fn rely_on(&mut self, server: usize, fencing_token: FencingToken) {
+        let Some((sent, last_fencing_token)) = self.waiter.proof else { return };
+        let proof = GrantProof::new(timestamp(sent), last_fencing_token);
+        if proof.covers(timestamp(self.now_ms), fencing_token, ttl(self.grant_ms())) {
             self.waiter.proof = None;
             self.leases[WAITER] = Some(lease(server, sent, self.grant_ms()));
         }
@@ -378,7 +384,7 @@ fn release(who: usize) -> Op {
         entries: Vec::new(),
         leave_tombstone: false,
         cool_down: None,
-        number: None,
+        fencing_token: None,
         timeouts: None,
     }
 }

@@ -139,11 +139,11 @@ impl Model {
             }
             Ask::Keep(Keep::Resume) => Op::Resume { key, token, policy, ttl: lasting(RENEWED) },
             Ask::Keep(Keep::Confirm) => {
-                let number = self.names.least_number();
-                Op::Confirm(Confirm { key, token, policy, ttl: self.names.ttl, number })
+                let fencing_token = self.names.least_fencing_token();
+                Op::Confirm(Confirm { key, token, policy, ttl: self.names.ttl, fencing_token })
             }
             Ask::Keep(Keep::Repair) => {
-                let proposal = Some(self.names.least_number());
+                let proposal = Some(self.names.least_fencing_token());
                 Op::Acquire { key, token, policy, ttl: self.names.ttl, proposal, place: None }
             }
             Ask::Release { asked, leave_tombstone, waited: _ } => {
@@ -156,7 +156,7 @@ impl Model {
                     entries,
                     leave_tombstone,
                     cool_down: None,
-                    number: None,
+                    fencing_token: None,
                     timeouts: None,
                 }
             }
@@ -224,9 +224,12 @@ impl Model {
     /// Sends a notification. It is lost if the connection has ended.
     fn push(&self, state: &mut QueueState, wake: &Notification, caller: Who) {
         let (token, content) = match wake {
-            Notification::Grant { token, number, .. } => {
-                (token, Content::Grant(number.and_then(|number| self.numbered(number))))
-            }
+            Notification::Grant { token, fencing_token, .. } => (
+                token,
+                Content::Grant(
+                    fencing_token.and_then(|fencing_token| self.numbered(fencing_token)),
+                ),
+            ),
             Notification::SuccessorWatch { token, granted, .. } => {
                 (token, Content::SuccessorWatch { granted: line(granted) })
             }
@@ -283,11 +286,11 @@ fn content(ask: Ask, reply: Reply, age: u8, proof: Option<Proof>) -> Result<Cont
     }
     Ok(match reply {
         Reply::Granted(number) => Content::Granted { number: rank(number.get()), age },
-        Reply::Queued { held, ticket, position, last_number, .. } => {
+        Reply::Queued { held, ticket, position, last_fencing_token, .. } => {
             let left = held.ttl_left.get().map_or(u128::MAX, |left| left.as_millis());
             let left = Left::try_from(left).unwrap_or(Left::MAX);
             let position = u8::try_from(position).unwrap_or(u8::MAX);
-            let number = last_number.map(|number| rank(number.get()));
+            let number = last_fencing_token.map(|last| rank(last.get()));
             let proof = proof.map(|proof| Proof { number, ..proof });
             Content::Queued { left, ticket: rank_of(ticket), position, proof }
         }

@@ -23,7 +23,7 @@ pub(super) fn name_locks(command: &mut Command, wanted: &RunArgs, grants: &[Gran
     }
     for (index, (key, grant)) in wanted.keys().zip(grants).enumerate() {
         command.env(variable("KEY", index), key);
-        command.env(variable("FENCE", index), grant.number.to_string());
+        command.env(variable("FENCE", index), grant.fencing_token.to_string());
         if let Some(period) = &grant.period {
             command.env("TENURE_PERIOD", period);
         }

@@ -277,10 +277,11 @@ fn acquire(
     if wanted.acquire.verbose {
         let verb = if matches!(held, HeldLock::Outer(_)) { "re-entered" } else { "acquired" };
         let waited = seconds(began.elapsed());
-        let numbers: Vec<_> = grants.iter().map(|grant| grant.number.to_string()).collect();
-        let numbers = numbers.join(", ");
+        let fencing_tokens: Vec<_> =
+            grants.iter().map(|grant| grant.fencing_token.to_string()).collect();
+        let fencing_tokens = fencing_tokens.join(", ");
         let noun = if grants.len() == 1 { "fencing token" } else { "fencing tokens" };
-        print_message(&format!("{verb} the lock {key} after {waited}, {noun} {numbers}"));
+        print_message(&format!("{verb} the lock {key} after {waited}, {noun} {fencing_tokens}"));
     }
     Ok(held)
 }

@@ -217,7 +217,7 @@ impl RunRecord {
     }
 
     fn fence(&self, index: usize) -> Option<u64> {
-        self.grants.get(index).map(|grant| grant.number.get())
+        self.grants.get(index).map(|grant| grant.fencing_token.get())
     }
 
     fn slots(&self, index: usize) -> &[u32] {

@@ -21,7 +21,7 @@ pub(super) enum HeldLock {
 /// What a command is told about one of its locks.
 #[derive(Clone, Debug)]
 pub(super) struct Grant {
-    pub(super) number: FencingToken,
+    pub(super) fencing_token: FencingToken,
     /// Empty unless a share was wanted, or is held.
     pub(super) slots: Vec<u32>,
     /// The scheduled time or the name of the period, for a job.
@@ -47,15 +47,19 @@ impl HeldLock {
             _ => None,
         };
         let own = |lease: &Lease| Grant {
-            number: lease.fencing_token(),
+            fencing_token: lease.fencing_token(),
             slots: lease.slots().to_vec(),
             period: period.clone(),
         };
         let Self::Outer(guard) = self else { return self.leases(wanted).iter().map(own).collect() };
         let mut grant = own(&guard.lease());
         match (guard.token().share(), wanted.acquire.share) {
-            // A resumed share gets a larger number, whose use would fence off the outer command.
-            (Some(_), _) => grant.number = outer::number(guard.key()).unwrap_or(grant.number),
+            // A resumed share gets a larger fencing token, whose use would fence off the outer
+            // command.
+            (Some(_), _) => {
+                grant.fencing_token =
+                    outer::fencing_token(guard.key()).unwrap_or(grant.fencing_token);
+            }
             // The holder of the whole lock may use any slot.
             (None, Some(share)) => grant.slots = (0..share.permits()).collect(),
             (None, None) => {}

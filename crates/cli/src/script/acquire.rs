@@ -48,14 +48,14 @@ pub(super) fn hand_out(
 ) -> Result<u8, Failure> {
     let settings = &wanted.acquire;
     let key = &wanted.lock.shown;
-    let number = guard.fencing_token();
+    let fencing_token = guard.fencing_token();
     let ttl_ms = u64::try_from(settings.ttl.as_millis()).ok();
     let line = if wanted.json {
         Object::new()
             .key(wanted.lock.key.as_encoded_bytes())
             .prefix(&wanted.lock.prefix)
             .text("token", Some(guard.token().as_str()))
-            .number("fence", Some(number.get()))
+            .number("fence", Some(fencing_token.get()))
             .number("ttl_ms", ttl_ms)
             .slots(guard.slots())
             .line()
@@ -81,7 +81,7 @@ pub(super) fn hand_out(
     }
     if settings.verbose {
         print_message(&format!(
-            "acquired the lock {key} for {}, fencing token {number}",
+            "acquired the lock {key} for {}, fencing token {fencing_token}",
             seconds(settings.ttl)
         ));
     }

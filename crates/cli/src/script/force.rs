@@ -126,7 +126,7 @@ fn confirm(lock: &Lock, key: &str, verb: &str, force: ForceArgs) -> Result<(), F
     Ok(())
 }
 
-/// The holder, and the number of its lease.
+/// The holder, and the fencing token of its lease.
 fn grant(inspection: Inspection) -> Option<(Holder, Option<FencingToken>)> {
     Some((inspection.held?.holder, inspection.last_number))
 }

@@ -10,7 +10,7 @@ use tenure_testkit::{TempDir, Tenure};
 #[test]
 fn the_environment_has_key_token_number_and_ttl() {
     let key = key();
-    let mut numbers = Vec::new();
+    let mut fencing_tokens = Vec::new();
     for _ in 0..3 {
         let dir = TempDir::new();
         let (_, done, wait) = controlled_script(&dir);
@@ -22,11 +22,11 @@ fn the_environment_has_key_token_number_and_ttl() {
         let lines = run.lines(4);
         assert_eq!(lines[..2], [&key, "90000"]);
         assert_eq!(value(shared(), &key).text(), Some(lines[2].as_str()));
-        numbers.push(lines[3].parse::<u64>().unwrap());
+        fencing_tokens.push(lines[3].parse::<u64>().unwrap());
         fs::write(done, "").unwrap();
         run.wait().code(0).silent();
     }
-    assert!(numbers.is_sorted_by(|a, b| a < b), "{numbers:?}");
+    assert!(fencing_tokens.is_sorted_by(|a, b| a < b), "{fencing_tokens:?}");
 }
 
 #[test]

@@ -4,10 +4,10 @@ use rustix::process::Signal;
 use tenure_testkit::cli::{PATIENCE, assert_has, at, key, server_and_store, shared};
 use tenure_testkit::eventually;
 
-/// Prints the number of its term, and lasts until it is ended.
+/// Prints the fencing token of its term, and lasts until it is ended.
 const TERM: &str = "echo $TENURE_FENCE; exec sleep 600";
 
-fn number(line: &str) -> u64 {
+fn fencing_token(line: &str) -> u64 {
     line.parse().unwrap()
 }
 
@@ -28,7 +28,7 @@ fn a_candidate_follows_a_leader_that_resigns_and_an_observer_sees_both() {
         assert_has(&json, &[&format!("\"value\":\"a:80\",\"fence\":{first_term}}}")]);
         first.signal(Signal::TERM);
         first.wait().code(143).silent();
-        assert!(number(&second.lines(1)[0]) > number(&first_term));
+        assert!(fencing_token(&second.lines(1)[0]) > fencing_token(&first_term));
         eventually(PATIENCE, "the new leader is seen", || observer.lines(3).last() == Some(&long));
     }
 }
@@ -41,6 +41,6 @@ fn the_command_starts_again_in_each_term_until_it_ends_by_itself() {
         $T release $TENURE_KEY; exec sleep 600";
     let ran = at(&shared().url(), "elect --ttl 10m").args([key()]).sh(script).run();
     let ran = ran.code(7).mentions(&["lost the lock", "waiting for another term"]);
-    let numbers: Vec<_> = ran.stdout.lines().map(number).collect();
-    assert!(numbers.len() == 2 && numbers[0] < numbers[1], "{ran:?}");
+    let fencing_tokens: Vec<_> = ran.stdout.lines().map(fencing_token).collect();
+    assert!(fencing_tokens.len() == 2 && fencing_tokens[0] < fencing_tokens[1], "{ran:?}");
 }

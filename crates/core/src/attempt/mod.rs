@@ -20,24 +20,25 @@ pub use self::{
 };
 use crate::{Confirmation, FencingToken, NodeId, Quorum, Timestamp, Ttl, agreeable};
 
-/// One round of votes, followed by agreement on a fencing number. It uses its own token, which no
+/// One round of votes, followed by agreement on a fencing token. It uses its own token, which no
 /// later attempt reuses.
 ///
-/// # The number
+/// # The fencing token
 ///
 /// Each node numbers its grant from its own counter, and the counters differ, for example after an
-/// attempt that reached only some nodes. The attempt has a number once a majority of nodes *had
-/// exactly that last number while this attempt held the lock there*. If a majority grants the same
-/// number, that is already true. Otherwise the nodes that still hold our key are asked to raise
-/// their last number to the largest one that is not [far ahead](agreeable) of what a majority can
-/// have. This costs one more round trip. After two such rounds the attempt fails.
+/// attempt that reached only some nodes. The attempt has a fencing token once a majority of nodes
+/// *had exactly that last fencing token while this attempt held the lock there*. If a majority
+/// grants the same fencing token, that is already true. Otherwise the nodes that still hold our key
+/// are asked to raise their last fencing token to the largest one that is not
+/// [far ahead](agreeable) of what a majority can have. This costs one more round trip. After two
+/// such rounds the attempt fails.
 ///
 /// This is sufficient whatever clocks do. The majorities of two attempts share a node. On that node
-/// one attempt held the lock before the other, last numbers never fall, and each grant raises them.
-/// So the later grant is above the number of the earlier attempt, and the number of the later
-/// attempt is at least its own grant on that node. Two simpler rules are not sufficient: to require
-/// only equal numbers, and to write the largest number also to nodes where another client holds the
-/// lock. `testing/models` has the counter-examples.
+/// one attempt held the lock before the other, last fencing tokens never fall, and each grant
+/// raises them. So the later grant is above the fencing token of the earlier attempt, and the
+/// fencing token of the later attempt is at least its own grant on that node. Two simpler rules are
+/// not sufficient: to require only equal fencing tokens, and to write the largest fencing token
+/// also to nodes where another client holds the lock. `testing/models` has the counter-examples.
 ///
 /// # What the caller must do
 ///
@@ -63,18 +64,18 @@ pub struct Attempt {
     asked: usize,
     undone: usize,
     nodes: Vec<NodeState>,
-    /// The largest number that any node reported.
+    /// The largest fencing token that any node reported.
     seen: Option<FencingToken>,
-    /// Until when to wait for equal numbers before the first round of confirmations.
+    /// Until when to wait for equal fencing tokens before the first round of confirmations.
     grace: Option<Timestamp>,
-    /// The number that nodes are asked to confirm.
+    /// The fencing token that nodes are asked to confirm.
     confirming: Option<FencingToken>,
     rounds: u8,
     outcome: Option<Outcome>,
 }
 
 /// Rounds of confirmations. The second one covers lost replies, and a node whose lost grant was
-/// above the largest number that arrived.
+/// above the largest fencing token that arrived.
 const MAX_ROUNDS: u8 = 2;
 
 impl Attempt {
@@ -107,8 +108,10 @@ impl Attempt {
 
     /// Records a node's vote at `now`. A vote is final, unless it was unknown.
     pub fn handle_vote(&mut self, now: Timestamp, node: NodeId, vote: Vote) {
-        if let Vote::Granted(number) | Vote::Refused { last_number: Some(number), .. } = vote {
-            self.seen = self.seen.max(Some(number));
+        if let Vote::Granted(fencing_token)
+        | Vote::Refused { last_fencing_token: Some(fencing_token), .. } = vote
+        {
+            self.seen = self.seen.max(Some(fencing_token));
         }
         if let Some(state) = self.nodes.get_mut(node.0) {
             state.record_vote(vote);
@@ -116,25 +119,25 @@ impl Attempt {
         }
     }
 
-    /// The next node to ask for a confirmation, with the number to confirm; `None` if there is none
-    /// at the moment.
+    /// The next node to ask for a confirmation, with the fencing token to confirm; `None` if there
+    /// is none at the moment.
     #[must_use]
     pub fn poll_confirm(&mut self) -> Option<(NodeId, FencingToken)> {
         if self.outcome.is_some() {
             return None;
         }
-        let number = self.confirming?;
+        let fencing_token = self.confirming?;
         let (index, node) = self.nodes.iter_mut().enumerate().find(|(_, node)| node.to_confirm)?;
         node.to_confirm = false;
         node.unanswered += 1;
-        Some((NodeId(index), number))
+        Some((NodeId(index), fencing_token))
     }
 
     /// Records a node's answer to a confirmation at `now`; `None` if it did not answer in time, or
     /// if the reply does not answer the question.
     pub fn handle_confirmed(&mut self, now: Timestamp, node: NodeId, answer: Option<Confirmation>) {
-        if let Some(Confirmation::Ours(number)) = answer {
-            self.seen = self.seen.max(Some(number));
+        if let Some(Confirmation::Ours(fencing_token)) = answer {
+            self.seen = self.seen.max(Some(fencing_token));
         }
         if let Some(state) = self.nodes.get_mut(node.0) {
             state.confirmed(answer);
@@ -146,8 +149,8 @@ impl Attempt {
     /// outcome.
     ///
     /// Before it asks for confirmations, the attempt waits for one more node to grant an equal
-    /// number, but no longer than the round has taken so far, since a confirmation would take about
-    /// as long.
+    /// fencing token, but no longer than the round has taken so far, since a confirmation would
+    /// take about as long.
     #[must_use]
     pub fn poll_timer(&self) -> Option<Timestamp> {
         let grace = if self.rounds == 0 { self.grace } else { None };
@@ -165,23 +168,23 @@ impl Attempt {
         self.outcome.clone()
     }
 
-    /// The largest number that any node reported. The next attempt proposes a larger one. A release
-    /// may write it to the nodes, so that all of them grant the same number next.
+    /// The largest fencing token that any node reported. The next attempt proposes a larger one. A
+    /// release may write it to the nodes, so that all of them grant the same fencing token next.
     #[must_use]
     pub const fn seen(&self) -> Option<FencingToken> {
         self.seen
     }
 
-    /// A node's last number while it had our key, if the node reported one.
+    /// A node's last fencing token while it had our key, if the node reported one.
     #[must_use]
-    pub fn number(&self, node: NodeId) -> Option<FencingToken> {
-        self.nodes.get(node.0).and_then(NodeState::number)
+    pub fn fencing_token(&self, node: NodeId) -> Option<FencingToken> {
+        self.nodes.get(node.0).and_then(NodeState::fencing_token)
     }
 
     /// Whether a node is known to have our key.
     #[must_use]
     pub fn holds(&self, node: NodeId) -> bool {
-        self.number(node).is_some()
+        self.fencing_token(node).is_some()
     }
 
     /// The next node that needs a release after a failed attempt: it granted, its vote is unknown,
@@ -202,13 +205,14 @@ impl Attempt {
     /// Whether the votes are split so far: some nodes refused, and no holder has a majority. In
     /// that case the lock may have no holder, so there is no lease to wait out.
     ///
-    /// Several holders may share a label, for example within one process; their numbers differ.
+    /// Several holders may share a label, for example within one process; their fencing tokens
+    /// differ.
     #[must_use]
     pub fn is_split(&self) -> bool {
         let holders = || self.nodes.iter().filter_map(NodeState::refuser);
         let one = |of: &Refuser<'_>| holders().filter(|other| of.may_be(other)).count();
         let most = holders().map(|holder| one(&holder)).max().unwrap_or(0);
-        let granted = self.count(|node| node.number().is_some());
+        let granted = self.count(|node| node.fencing_token().is_some());
         most < self.quorum.needed() && most > 0 && (most < holders().count() || granted > 0)
     }
 
@@ -236,10 +240,11 @@ impl Attempt {
             return;
         }
         let needed = self.quorum.needed();
-        let granted = self.count(|node| node.number().is_some());
-        if let Some(number) = self.agreed() {
+        let granted = self.count(|node| node.fencing_token().is_some());
+        if let Some(fencing_token) = self.agreed() {
             let is_late = now >= self.latest;
-            self.outcome = Some(if is_late { Outcome::TooLate } else { Outcome::Acquired(number) });
+            self.outcome =
+                Some(if is_late { Outcome::TooLate } else { Outcome::Acquired(fencing_token) });
         } else if now >= self.latest {
             self.outcome = Some(match granted >= needed {
                 true => Outcome::TooLate,
@@ -252,28 +257,32 @@ impl Attempt {
         }
     }
 
-    /// The number that a majority had while this attempt held the lock there.
+    /// The fencing token that a majority had while this attempt held the lock there.
     fn agreed(&self) -> Option<FencingToken> {
-        let numbers = self.nodes.iter().filter_map(NodeState::number);
-        numbers.filter(|&number| self.having(number) >= self.quorum.needed()).max()
+        let fencing_tokens = self.nodes.iter().filter_map(NodeState::fencing_token);
+        fencing_tokens
+            .filter(|&fencing_token| self.having(fencing_token) >= self.quorum.needed())
+            .max()
     }
 
-    /// Handles a majority of grants with different numbers.
+    /// Handles a majority of grants with different fencing tokens.
     fn agree(&mut self, now: Timestamp, granted: usize) {
         let needed = self.quorum.needed();
-        let may_confirm = |node: &NodeState, number| {
-            node.number().is_none_or(|known| known < number) && node.may_confirm()
+        let may_confirm = |node: &NodeState, fencing_token| {
+            node.fencing_token().is_none_or(|known| known < fencing_token) && node.may_confirm()
         };
         let goes_on = match self.confirming {
             None => {
-                let equal = self.nodes.iter().filter_map(NodeState::number);
-                let equal = equal.map(|number| self.having(number)).max().unwrap_or(0);
+                let equal = self.nodes.iter().filter_map(NodeState::fencing_token);
+                let equal =
+                    equal.map(|fencing_token| self.having(fencing_token)).max().unwrap_or(0);
                 let is_possible = equal + self.count(NodeState::is_open) >= needed;
                 let grace = *self.grace.get_or_insert_with(|| now + now.since(self.sent));
                 is_possible && now < grace
             }
-            Some(number) => {
-                self.having(number) + self.count(|node| may_confirm(node, number)) >= needed
+            Some(fencing_token) => {
+                self.having(fencing_token) + self.count(|node| may_confirm(node, fencing_token))
+                    >= needed
             }
         };
         if goes_on {
@@ -283,12 +292,12 @@ impl Attempt {
             self.outcome = Some(self.failed(granted));
             return;
         }
-        let numbers = self.nodes.iter().filter_map(NodeState::number);
-        let Some(number) = agreeable(numbers, needed) else { return };
+        let fencing_tokens = self.nodes.iter().filter_map(NodeState::fencing_token);
+        let Some(fencing_token) = agreeable(fencing_tokens, needed) else { return };
         self.rounds += 1;
-        self.confirming = Some(number);
+        self.confirming = Some(fencing_token);
         for node in &mut self.nodes {
-            node.to_confirm = node.can_be_asked(number);
+            node.to_confirm = node.can_be_asked(fencing_token);
         }
         // If there is nobody left to ask, this round is over, too.
         self.agree(now, granted);
@@ -298,7 +307,7 @@ impl Attempt {
     /// the kind of failure: contention or a missing quorum.
     fn give_up_if_certain(&mut self, granted: usize) {
         let open = self.count(|node| {
-            node.number().is_none()
+            node.fencing_token().is_none()
                 && node.refusal().is_none()
                 && (node.is_open() || node.may_confirm())
         });
@@ -324,8 +333,8 @@ impl Attempt {
         self.quorum.nodes() - self.quorum.needed() + 1
     }
 
-    fn having(&self, number: FencingToken) -> usize {
-        self.count(|node| node.number() == Some(number))
+    fn having(&self, fencing_token: FencingToken) -> usize {
+        self.count(|node| node.fencing_token() == Some(fencing_token))
     }
 
     fn count(&self, is: impl Fn(&NodeState) -> bool) -> usize {

@@ -7,8 +7,8 @@ use crate::{Confirmation, FencingToken, Held, Holder, TtlLeft};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct NodeState {
     pub(super) vote: Option<Vote>,
-    /// The node's last number while we held the lock there; the largest one seen.
-    number: Option<FencingToken>,
+    /// The node's last fencing token while we held the lock there; the largest one seen.
+    fencing_token: Option<FencingToken>,
     /// We held the lock there and lost it, or another client was seen holding it.
     lost: bool,
     /// The holder that the node named instead of confirming.
@@ -31,8 +31,8 @@ impl NodeState {
         if !matches!(self.vote, None | Some(Vote::Unknown)) {
             return;
         }
-        if let Vote::Granted(number) = vote {
-            self.is_ours(number);
+        if let Vote::Granted(fencing_token) = vote {
+            self.is_ours(fencing_token);
         }
         self.vote = Some(vote);
     }
@@ -41,26 +41,26 @@ impl NodeState {
     pub(super) fn confirmed(&mut self, answer: Option<Confirmation>) {
         self.unanswered = self.unanswered.saturating_sub(1);
         match answer {
-            Some(Confirmation::Ours(number)) => self.is_ours(number),
+            Some(Confirmation::Ours(fencing_token)) => self.is_ours(fencing_token),
             // A key counts as lost only if it was seen: the request that sets it may still arrive.
-            Some(Confirmation::Gone) => self.lost |= self.number.take().is_some(),
+            Some(Confirmation::Gone) => self.lost |= self.fencing_token.take().is_some(),
             Some(Confirmation::Other(held)) => {
-                (self.number, self.lost, self.taken) = (None, true, Some(held));
+                (self.fencing_token, self.lost, self.taken) = (None, true, Some(held));
             }
             Some(Confirmation::Faulty(_)) | None => {}
         }
     }
 
-    /// The number only grows while we hold the lock, so the largest one is the latest.
-    fn is_ours(&mut self, number: FencingToken) {
+    /// The fencing token only grows while we hold the lock, so the largest one is the latest.
+    fn is_ours(&mut self, fencing_token: FencingToken) {
         if !self.lost {
-            self.number = self.number.max(Some(number));
+            self.fencing_token = self.fencing_token.max(Some(fencing_token));
         }
     }
 
-    /// The node's number, if we hold the lock there.
-    pub(super) fn number(&self) -> Option<FencingToken> {
-        self.number
+    /// The node's fencing token, if we hold the lock there.
+    pub(super) fn fencing_token(&self) -> Option<FencingToken> {
+        self.fencing_token
     }
 
     /// The current holder, if the node named one.
@@ -73,16 +73,16 @@ impl NodeState {
 
     /// The holder that the node refused for, if it refused.
     pub(super) fn refuser(&self) -> Option<Refuser<'_>> {
-        let number = match &self.vote {
-            Some(Vote::Refused { last_number, .. }) => *last_number,
+        let fencing_token = match &self.vote {
+            Some(Vote::Refused { last_fencing_token, .. }) => *last_fencing_token,
             _ => None,
         };
-        Some(Refuser { holder: &self.refusal()?.holder, number })
+        Some(Refuser { holder: &self.refusal()?.holder, fencing_token })
     }
 
     /// Whether the node's vote is still outstanding.
     pub(super) fn is_open(&self) -> bool {
-        self.vote.is_none() && !self.lost && self.number.is_none()
+        self.vote.is_none() && !self.lost && self.fencing_token.is_none()
     }
 
     /// Whether the node may still confirm that we hold the lock there.
@@ -90,22 +90,23 @@ impl NodeState {
         !self.lost && self.refusal().is_none() && (self.to_confirm || self.unanswered > 0)
     }
 
-    /// Whether a confirmation could bring the node to this number.
-    pub(super) fn can_be_asked(&self, number: FencingToken) -> bool {
-        !self.lost && self.refusal().is_none() && self.number != Some(number)
+    /// Whether a confirmation could bring the node to this fencing token.
+    pub(super) fn can_be_asked(&self, fencing_token: FencingToken) -> bool {
+        !self.lost && self.refusal().is_none() && self.fencing_token != Some(fencing_token)
     }
 }
 
-/// The holder that a node named when it refused, with its number if the node reported one.
+/// The holder that a node named when it refused, with its fencing token if the node reported one.
 pub(super) struct Refuser<'a> {
     holder: &'a Holder,
-    number: Option<FencingToken>,
+    fencing_token: Option<FencingToken>,
 }
 
 impl Refuser<'_> {
-    /// Whether both may be the same holder. Holders of other libraries have no numbers.
+    /// Whether both may be the same holder. Holders of other libraries have no fencing tokens.
     pub(super) fn may_be(&self, other: &Self) -> bool {
-        let differ = self.number.zip(other.number).is_some_and(|(one, other)| one != other);
+        let differ =
+            self.fencing_token.zip(other.fencing_token).is_some_and(|(one, other)| one != other);
         self.holder == other.holder && (self.holder.is_foreign() || !differ)
     }
 }

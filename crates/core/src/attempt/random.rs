@@ -15,15 +15,16 @@ enum Event {
 
 fn event(nodes: usize) -> impl Strategy<Value = Event> {
     let held = Held { holder: Holder::from_value(b"x"), ttl_left: TtlLeft::Never };
-    let number = || (5..9_u64).prop_map(|number| FencingToken::new(number).unwrap());
-    let refused = Vote::Refused { held: held.clone(), last_number: None };
+    let fencing_token =
+        || (5..9_u64).prop_map(|fencing_token| FencingToken::new(fencing_token).unwrap());
+    let refused = Vote::Refused { held: held.clone(), last_fencing_token: None };
     let vote = prop_oneof![
-        6 => number().prop_map(Vote::Granted),
+        6 => fencing_token().prop_map(Vote::Granted),
         1 => Just(refused),
         1 => Just(Vote::Unknown),
     ];
     let answer = prop_oneof![
-        8 => number().prop_map(|number| Some(Confirmation::Ours(number))),
+        8 => fencing_token().prop_map(|fencing_token| Some(Confirmation::Ours(fencing_token))),
         1 => Just(Some(Confirmation::Gone)),
         1 => Just(Some(Confirmation::Other(held))),
         1 => Just(None),
@@ -54,7 +55,8 @@ proptest! {
     })]
 
     /// Whatever events arrive in whatever order, a lock is acquired only in time and only with a
-    /// number that a majority had while we held the lock there; and an outcome never changes.
+    /// fencing token that a majority had while we held the lock there; and an outcome never
+    /// changes.
     #[test]
     fn no_lock_is_acquired_without_a_majority_that_agrees((nodes, events) in events()) {
         let quorum = Quorum::new(nodes).unwrap();
@@ -63,8 +65,8 @@ proptest! {
         while attempt.poll_ask().is_some() {}
         let mut now = 1;
         let mut rounds = Vec::new();
-        // The numbers that each node reported while we held the lock there.
-        let mut numbers = vec![Vec::new(); nodes];
+        // The fencing tokens that each node reported while we held the lock there.
+        let mut fencing_tokens = vec![Vec::new(); nodes];
         let mut refused = vec![false; nodes];
         let mut asked = vec![0; nodes];
         for event in events {
@@ -72,17 +74,17 @@ proptest! {
             match event {
                 Event::Vote(node, vote) => {
                     match &vote {
-                        Vote::Granted(number) => numbers[node].push(*number),
+                        Vote::Granted(fencing_token) => fencing_tokens[node].push(*fencing_token),
                         Vote::Refused { .. } => refused[node] = true,
                         Vote::Unknown => {}
                     }
                     attempt.handle_vote(at(now), NodeId(node), vote);
                 }
-                // A node answers only what it was asked, and its last number never falls.
+                // A node answers only what it was asked, and its last fencing token never falls.
                 Event::Confirmed(node, answer) if asked[node] > 0 => {
                     asked[node] -= 1;
                     match &answer {
-                        Some(Confirmation::Ours(number)) => numbers[node].push(*number),
+                        Some(Confirmation::Ours(ours)) => fencing_tokens[node].push(*ours),
                         Some(Confirmation::Other(_)) => refused[node] = true,
                         _ => {}
                     }
@@ -94,9 +96,9 @@ proptest! {
                     attempt.handle_time(at(now));
                 }
             }
-            while let Some((node, number)) = attempt.poll_confirm() {
+            while let Some((node, fencing_token)) = attempt.poll_confirm() {
                 asked[node.0] += 1;
-                rounds.push(number);
+                rounds.push(fencing_token);
             }
             let outcome = attempt.outcome();
             prop_assert!(before.is_none() || before == outcome, "{before:?}, then {outcome:?}");
@@ -105,9 +107,10 @@ proptest! {
                 continue;
             }
             match outcome {
-                Some(Outcome::Acquired(number)) => {
-                    let agree = numbers.iter().filter(|numbers| numbers.contains(&number)).count();
-                    prop_assert!(agree >= quorum.needed(), "{number}: {numbers:?}");
+                Some(Outcome::Acquired(fencing_token)) => {
+                    let agree =
+                        fencing_tokens.iter().filter(|all| all.contains(&fencing_token)).count();
+                    prop_assert!(agree >= quorum.needed(), "{fencing_token}: {fencing_tokens:?}");
                     prop_assert!(now < 9_898, "at {now} ms");
                 }
                 Some(Outcome::Held(_)) => {

@@ -7,12 +7,12 @@ fn ttl() -> Ttl {
     Ttl::new(Duration::from_secs(10)).unwrap()
 }
 
-fn n(number: u64) -> FencingToken {
-    FencingToken::new(number).unwrap()
+fn n(fencing_token: u64) -> FencingToken {
+    FencingToken::new(fencing_token).unwrap()
 }
 
-fn granted(number: u64) -> Vote {
-    Vote::Granted(n(number))
+fn granted(fencing_token: u64) -> Vote {
+    Vote::Granted(n(fencing_token))
 }
 
 fn held(ms: u64) -> Held {
@@ -21,7 +21,7 @@ fn held(ms: u64) -> Held {
 }
 
 fn refused() -> Vote {
-    Vote::Refused { held: held(500), last_number: None }
+    Vote::Refused { held: held(500), last_fencing_token: None }
 }
 
 fn at(ms: u64) -> Timestamp {
@@ -45,16 +45,16 @@ fn round(nodes: usize, votes: &[Vote]) -> Attempt {
 }
 
 fn confirms(attempt: &mut Attempt) -> Vec<(usize, u64)> {
-    let next = || attempt.poll_confirm().map(|(node, number)| (node.0, number.get()));
+    let next = || attempt.poll_confirm().map(|(node, fencing_token)| (node.0, fencing_token.get()));
     std::iter::from_fn(next).collect()
 }
 
-fn ours(number: u64) -> Option<Confirmation> {
-    Some(Confirmation::Ours(n(number)))
+fn ours(fencing_token: u64) -> Option<Confirmation> {
+    Some(Confirmation::Ours(n(fencing_token)))
 }
 
-fn acquired(number: u64) -> Option<Outcome> {
-    Some(Outcome::Acquired(n(number)))
+fn acquired(fencing_token: u64) -> Option<Outcome> {
+    Some(Outcome::Acquired(n(fencing_token)))
 }
 
 fn unknown(granted: usize, needed: usize) -> Option<Outcome> {
@@ -75,7 +75,7 @@ fn unequal_numbers_wait_for_an_equal_one_for_one_round() {
     assert_eq!(late.outcome(), acquired(7));
 }
 
-/// A confirmation counts only while the key is ours: another client may have had the number.
+/// A confirmation counts only while the key is ours: another client may have had the fencing token.
 #[test]
 fn a_node_that_lost_the_key_does_not_count() {
     for (answer, expected) in [
@@ -90,7 +90,7 @@ fn a_node_that_lost_the_key_does_not_count() {
     }
 }
 
-/// The third node's grant was lost, and its number was above the largest that arrived.
+/// The third node's grant was lost, and its fencing token was above the largest that arrived.
 #[test]
 fn a_number_whose_reply_was_lost_may_be_larger() {
     let mut attempt = round(3, &[granted(5), granted(7), Vote::Unknown]);
@@ -118,13 +118,14 @@ fn there_are_two_rounds_of_confirmations_and_no_third() {
 
 #[test]
 fn votes_are_split_when_nobody_may_have_a_majority() {
-    let by_under = |name: &[u8], number| {
+    let by_under = |name: &[u8], fencing_token| {
         let value = [b"0123456789abcdef0123456789abcdef@", name].concat();
         let held = Held { holder: Holder::from_value(&value), ttl_left: TtlLeft::Never };
-        Vote::Refused { held, last_number: Some(n(number)) }
+        Vote::Refused { held, last_fencing_token: Some(n(fencing_token)) }
     };
     let by = |name| by_under(name, 7);
-    let theirs = |number| Vote::Refused { held: held(1), last_number: Some(n(number)) };
+    let theirs =
+        |fencing_token| Vote::Refused { held: held(1), last_fencing_token: Some(n(fencing_token)) };
     for (votes, is_split) in [
         (vec![by(b"x"), by(b"x"), by(b"x")], false),
         (vec![by(b"x"), Vote::Unknown, Vote::Unknown], false),
@@ -145,11 +146,11 @@ fn votes_are_split_when_nobody_may_have_a_majority() {
 /// With three nodes one refusal may remain, so the second lease to end is the one to wait for.
 #[test]
 fn the_reported_refusal_is_the_one_whose_end_frees_a_majority() {
-    let refused = |ms| Vote::Refused { held: held(ms), last_number: Some(n(ms)) };
+    let refused = |ms| Vote::Refused { held: held(ms), last_fencing_token: Some(n(ms)) };
     let attempt = round(3, &[refused(900), refused(100)]);
     assert_eq!(attempt.outcome(), Some(Outcome::Held(held(100))));
     let never = Held { holder: Holder::from_value(b"y"), ttl_left: TtlLeft::Never };
-    let forever = Vote::Refused { held: never.clone(), last_number: None };
+    let forever = Vote::Refused { held: never.clone(), last_fencing_token: None };
     assert_eq!(round(1, &[forever]).outcome(), Some(Outcome::Held(never)));
     assert_eq!(attempt.seen(), Some(n(900)), "the next attempt proposes more");
 }

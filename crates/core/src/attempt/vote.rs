@@ -6,15 +6,15 @@ use crate::{FencingToken, Held};
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[expect(clippy::exhaustive_enums, reason = "an answer is yes, no, or none")]
 pub enum Vote {
-    /// The node set our key, with this number.
+    /// The node set our key, with this fencing token.
     Granted(FencingToken),
     /// The node refused because another client holds the lock there.
     Refused {
         /// The current holder.
         held: Held,
-        /// The number of the node's last grant, if reported; the next attempt proposes a larger
-        /// one.
-        last_number: Option<FencingToken>,
+        /// The fencing token of the node's last grant, if reported; the next attempt proposes a
+        /// larger one.
+        last_fencing_token: Option<FencingToken>,
     },
     /// There was no reply, or an inconclusive one. It counts neither for nor against us: the node
     /// may have our key.
@@ -25,7 +25,8 @@ pub enum Vote {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[expect(clippy::exhaustive_enums, reason = "every caller must face every outcome")]
 pub enum Outcome {
-    /// A majority granted the lock in time, and agreed on this number while we held it there.
+    /// A majority granted the lock in time, and agreed on this fencing token while we held it
+    /// there.
     Acquired(FencingToken),
     /// So many nodes refused that no majority can grant. Either another client holds the lock, or
     /// several attempts hold a minority of the nodes each. In the second case all of them release
@@ -33,7 +34,7 @@ pub enum Outcome {
     ///
     /// The refusal reported here is the one after whose end a majority may be free.
     Held(Held),
-    /// The outcome is unknown: too many votes are unknown, or the numbers differ.
+    /// The outcome is unknown: too many votes are unknown, or the fencing tokens differ.
     Unknown {
         /// The nodes that granted the lock and are not known to have lost it since.
         granted: usize,

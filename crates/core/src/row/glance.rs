@@ -2,8 +2,8 @@
 //!
 //! They write nothing, need no permission for scripts, and cost a server a fraction of what
 //! `inspect.lua` does. But they are not atomic: if the lock changes hands between two of them, the
-//! holder may appear with the TTL or the number of the next one. The replies fill a [`Row`], so the
-//! model says what they mean.
+//! holder may appear with the TTL or the fencing token of the next one. The replies fill a [`Row`],
+//! so the model says what they mean.
 
 use std::collections::BTreeSet;
 

@@ -1,8 +1,8 @@
 //! What each op does to the keys of one lock, in plain Rust.
 
+mod fencing_tokens;
 mod glance;
 mod group;
-mod numbers;
 mod others;
 mod overload;
 mod question;
@@ -28,7 +28,7 @@ use crate::{
 /// The time of a node's two clocks during one op.
 ///
 /// On a server both are the wall clock. An embedded store uses a clock that cannot be set for TTLs,
-/// and the wall clock for numbers.
+/// and the wall clock for fencing tokens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_structs, reason = "a node has these two clocks")]
 pub struct NodeTime {
@@ -132,8 +132,8 @@ impl Row {
                     None => reply,
                 }
             }
-            Op::Confirm(Confirm { token, ttl, number, .. }) => {
-                let answer = self.confirm(at, token, *ttl, retention, *number);
+            Op::Confirm(Confirm { token, ttl, fencing_token, .. }) => {
+                let answer = self.confirm(at, token, *ttl, retention, *fencing_token);
                 Reply::Confirmed { answer, wall_us: at.wall_us }
             }
             Op::Clock => Reply::Clock { wall_us: at.wall_us },
@@ -160,7 +160,7 @@ impl Row {
                 entries,
                 leave_tombstone,
                 cool_down,
-                number,
+                fencing_token,
                 timeouts,
                 ..
             } => {
@@ -171,11 +171,11 @@ impl Row {
                     timeouts: *timeouts,
                 };
                 let reply =
-                    self.release_token(at, leaver, cool_down.as_ref(), *number, &mut outbox);
+                    self.release_token(at, leaver, cool_down.as_ref(), *fencing_token, &mut outbox);
                 if policy.has_long_ttl {
                     self.shorten_fence(at, cool_down.as_ref(), retention);
                 }
-                if number.is_some() {
+                if fencing_token.is_some() {
                     outbox.notify_all(key, &reply);
                 }
                 reply
@@ -267,7 +267,7 @@ impl Row {
             return refusal;
         }
         let free = self.lock.is_none();
-        if free && let Err(fault) = self.next_number(at, proposal) {
+        if free && let Err(fault) = self.next_fencing_token(at, proposal) {
             return Reply::Faulty(fault);
         }
         let queued = self.queue.is_some();
@@ -322,8 +322,8 @@ impl Row {
             self.position(token, &place.entry)
         };
         let position = position.unwrap_or_default();
-        let last_number = self.last_number().ok().flatten();
-        Reply::Queued { held, ticket, position, last_number, spread: self.spread(at) }
+        let last_fencing_token = self.last_fencing_token().ok().flatten();
+        Reply::Queued { held, ticket, position, last_fencing_token, spread: self.spread(at) }
     }
 
     /// Answers a token that already holds the lock: it confirms a grant, repeats a request, or
@@ -336,13 +336,13 @@ impl Row {
         retention: Retention,
         proposal: Option<FencingToken>,
     ) -> Reply {
-        match self.last_number() {
-            Ok(Some(number)) => {
+        match self.last_fencing_token() {
+            Ok(Some(fencing_token)) => {
                 self.raise(at, ttl.as_millis(), Some(retention));
-                Reply::Granted(number)
+                Reply::Granted(fencing_token)
             }
             // Somebody deleted the counter while the lock was held, so the lease needs a new
-            // number.
+            // fencing token.
             Ok(None) => {
                 let ttl_ms = left(self.lock.as_ref(), at).max(ttl.as_millis());
                 self.grant(at, token, ttl_ms, retention, proposal)
@@ -397,8 +397,8 @@ impl Row {
             held: self.lock.as_ref().map(|stored| held(stored, at)),
             has_leader: matches!(value, Some(StoredValue::Bytes(value)) if is_of_candidate(value)),
             shares: self.is_shared().then(|| self.inspect_shares(at)),
-            last_number: self.last_number().ok().flatten(),
-            fault: queue.or_else(|| self.next_number(at, None).err()),
+            last_number: self.last_fencing_token().ok().flatten(),
+            fault: queue.or_else(|| self.next_fencing_token(at, None).err()),
             waiters,
             waiting,
             wall_us: at.wall_us,

@@ -276,7 +276,7 @@ impl Row {
             if me.is_some_and(|me| me.as_str() == token) {
                 return Served::Me;
             }
-            let Ok(number) = self.next_number(at, proposal) else {
+            let Ok(fencing_token) = self.next_fencing_token(at, proposal) else {
                 self.add(score, member);
                 self.keep_queue(at, 0);
                 return Served::Nobody;
@@ -284,11 +284,15 @@ impl Row {
             let (ttl_ms, announced) = if self.is_outdated(at, score, grant_ttl) {
                 (provisional_ms(grant_ttl), None)
             } else {
-                (grant_ttl.as_millis(), Some(number))
+                (grant_ttl.as_millis(), Some(fencing_token))
             };
             let to = channel.clone();
-            if outbox.notify(Notification::Grant { to, token: token.into(), number: announced }) {
-                self.set(at, token.as_bytes(), ttl_ms, outbox.policy.retention, number);
+            if outbox.notify(Notification::Grant {
+                to,
+                token: token.into(),
+                fencing_token: announced,
+            }) {
+                self.set(at, token.as_bytes(), ttl_ms, outbox.policy.retention, fencing_token);
                 self.watch_hand_over(me, own, &channel, ttl_ms, outbox);
                 self.plan_first_turn(at, outbox.policy.other_libraries);
                 return Served::Waiter;

@@ -23,7 +23,7 @@ impl Row {
         at: NodeTime,
         leaver: Leaver<'_>,
         cool_down: Option<&CoolDown>,
-        number: Option<FencingToken>,
+        fencing_token: Option<FencingToken>,
         outbox: &mut Outbox<'_>,
     ) -> Reply {
         let Leaver { token, entries, .. } = leaver;
@@ -32,8 +32,8 @@ impl Row {
         let is_own = |first: Vec<u8>| entries.iter().any(|entry| entry.member(token) == first);
         let was_first = !is_holder && self.first_entry().is_some_and(is_own);
         self.leave(at, leaver, is_holder);
-        if is_holder && let Some(number) = number {
-            self.agree(at, number, outbox.policy.retention);
+        if is_holder && let Some(fencing_token) = fencing_token {
+            self.agree(at, fencing_token, outbox.policy.retention);
         }
         let kept = cool_down.and_then(|it| self.cool_down(at, token, it, outbox));
         let own = entries.last().map(|entry| &entry.channel);

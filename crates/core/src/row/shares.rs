@@ -71,7 +71,7 @@ impl Row {
         if let Some(stored) = self.lock.as_ref().filter(|stored| !is_string(stored)) {
             return Reply::Held(held(stored, at));
         }
-        if let Err(fault) = self.next_number(at, None) {
+        if let Err(fault) = self.next_fencing_token(at, None) {
             return Reply::Faulty(fault);
         }
 
@@ -228,7 +228,7 @@ impl Row {
         self.has_value(token.as_str()) || self.has_value(Share::split(token.as_str()).0)
     }
 
-    /// Gives the token its share, or prolongs it, with a new number.
+    /// Gives the token its share, or prolongs it, with a new fencing token.
     fn hold_share(
         &mut self,
         at: NodeTime,
@@ -237,8 +237,8 @@ impl Row {
         caller: Caller<'_>,
         outbox: &mut Outbox<'_>,
     ) -> Reply {
-        let number = match self.next_number(at, None) {
-            Ok(number) => number,
+        let fencing_token = match self.next_fencing_token(at, None) {
+            Ok(fencing_token) => fencing_token,
             Err(fault) => return Reply::Faulty(fault),
         };
         let mut ttl_ms = ttl.as_millis();
@@ -253,13 +253,13 @@ impl Row {
         }
         let admitted = self.admit(at, caller, outbox);
         let lock_ms = self.cover(at).unwrap_or_default();
-        self.set_number(at, lock_ms, outbox.policy.retention, number);
+        self.set_fencing_token(at, lock_ms, outbox.policy.retention, fencing_token);
         // Nobody else would go on to the live waiters behind many dead ones.
         if admitted == (Stop::More, false) {
             return Reply::More;
         }
         let slots = token.share().map(|share| self.slots(token.as_str(), share));
-        Reply::Shared { number, slots: slots.unwrap_or_default() }
+        Reply::Shared { fencing_token, slots: slots.unwrap_or_default() }
     }
 
     /// Removes shares that have ended. Then gives waiters provisional shares in their order, while
@@ -309,7 +309,11 @@ impl Row {
             }
             self.enter(at, token, grant_ttl.as_millis());
             let to = channel.clone();
-            outbox.notify(Notification::Grant { to, token: token.into(), number: Some(NO_NUMBER) });
+            outbox.notify(Notification::Grant {
+                to,
+                token: token.into(),
+                fencing_token: Some(NO_FENCING_TOKEN),
+            });
             granted = Some((channel, grant_ttl));
         }
         if let Some((channel, grant_ttl)) = &granted {
@@ -369,5 +373,5 @@ impl Row {
     }
 }
 
-/// The number in the message to a share, which gets its real one when it confirms the grant.
-const NO_NUMBER: FencingToken = FencingToken::FIRST;
+/// The fencing token in the message to a share, which gets its real one when it confirms the grant.
+const NO_FENCING_TOKEN: FencingToken = FencingToken::FIRST;

@@ -85,8 +85,8 @@ pub(super) fn of_op(op: &Op, proves_rights: bool, add: WordSink<'_>) {
             let retention = policy.retention.into();
             add(without_empty_end(&[token.into(), ttl.into(), retention, any.into(), prove]));
         }
-        Op::Confirm(Confirm { token, ttl, policy, number, .. }) => {
-            add(&[token.into(), number.into(), ttl.into(), policy.retention.into()]);
+        Op::Confirm(Confirm { token, ttl, policy, fencing_token, .. }) => {
+            add(&[token.into(), fencing_token.into(), ttl.into(), policy.retention.into()]);
         }
         Op::Release {
             token,
@@ -94,7 +94,7 @@ pub(super) fn of_op(op: &Op, proves_rights: bool, add: WordSink<'_>) {
             entries,
             leave_tombstone,
             cool_down,
-            number,
+            fencing_token,
             timeouts,
             ..
         } => {
@@ -107,7 +107,7 @@ pub(super) fn of_op(op: &Op, proves_rights: bool, add: WordSink<'_>) {
             };
             let words = [
                 token.into(),
-                number.as_ref().into(),
+                fencing_token.as_ref().into(),
                 (!is_default).then_some(policy.retention).into(),
                 policy.other_libraries.into(),
                 Bytes(flags),

@@ -27,7 +27,7 @@ struct Shared<'a> {
     ttl: Option<Ttl>,
     policy: Policy,
     entry: Option<&'a Entry>,
-    has_numbers: bool,
+    has_fencing_tokens: bool,
     /// Without the client's clock: that of the first op is the earliest, and serves all.
     check: Option<MarkerCheck>,
 }
@@ -38,8 +38,8 @@ struct Member<'a> {
     op: &'a Op,
     key: &'a LockKey,
     token: &'a Token,
-    /// The proposal of an acquisition, or the number of a released lease.
-    number: Option<FencingToken>,
+    /// The proposal of an acquisition, or the fencing token of a released lease.
+    fencing_token: Option<FencingToken>,
 }
 
 impl<'a> Batch<'a> {
@@ -114,17 +114,17 @@ impl<'a> Batch<'a> {
         if ttl.is_some() {
             add(&[Computed(&|| repeats_a_lock(self))]);
             members().for_each(|member| add(&[member.token.into()]));
-            self.numbers().for_each(|number| add(&[(&number).into()]));
+            self.fencing_tokens().for_each(|fencing_token| add(&[(&fencing_token).into()]));
         } else {
-            add(&[Computed(&|| joined_tokens(self)), Computed(&|| joined_numbers(self))]);
+            add(&[Computed(&|| joined_tokens(self)), Computed(&|| joined_fencing_tokens(self))]);
         }
         if let Some(check) = check {
             add(&arguments::of_check(check));
         }
     }
 
-    fn numbers(&self) -> impl Iterator<Item = FencingToken> {
-        self.members.iter().filter_map(|member| member.number)
+    fn fencing_tokens(&self) -> impl Iterator<Item = FencingToken> {
+        self.members.iter().filter_map(|member| member.fencing_token)
     }
 }
 
@@ -142,13 +142,13 @@ fn joined_tokens(batch: &Batch<'_>) -> String {
     tokens.join(" ")
 }
 
-fn joined_numbers(batch: &Batch<'_>) -> String {
+fn joined_fencing_tokens(batch: &Batch<'_>) -> String {
     let mut joined = String::new();
-    for number in batch.numbers() {
+    for fencing_token in batch.fencing_tokens() {
         if !joined.is_empty() {
             joined.push(' ');
         }
-        joined.push_str(itoa::Buffer::new().format(number.get()));
+        joined.push_str(itoa::Buffer::new().format(fencing_token.get()));
     }
     joined
 }
@@ -162,7 +162,7 @@ fn split(op: &Op) -> Option<(Shared<'_>, Member<'_>)> {
     if check.is_some_and(|check| check.mode != MarkerMode::Check) {
         return None;
     }
-    let (key, token, ttl, policy, number, entry) = match op.unchecked() {
+    let (key, token, ttl, policy, fencing_token, entry) = match op.unchecked() {
         Op::Acquire { key, token, ttl, policy, proposal, place } => {
             let entry = match place {
                 None => None,
@@ -180,17 +180,17 @@ fn split(op: &Op) -> Option<(Shared<'_>, Member<'_>)> {
             entries,
             leave_tombstone,
             cool_down,
-            number,
+            fencing_token,
             timeouts,
         } => {
             let has_flags = *leave_tombstone || policy.has_long_ttl;
             if has_flags || cool_down.is_some() || timeouts.is_some() || entries.len() > 1 {
                 return None;
             }
-            (key, token, None, *policy, *number, entries.first())
+            (key, token, None, *policy, *fencing_token, entries.first())
         }
         _ => return None,
     };
-    let shared = Shared { ttl, policy, entry, has_numbers: number.is_some(), check };
-    Some((shared, Member { op, key, token, number }))
+    let shared = Shared { ttl, policy, entry, has_fencing_tokens: fencing_token.is_some(), check };
+    Some((shared, Member { op, key, token, fencing_token }))
 }

@@ -224,19 +224,19 @@ mod tests {
             other_libraries: OtherLibraries::Absent,
             has_long_ttl: false,
         };
-        let number = FencingToken::new(9).unwrap();
+        let fencing_token = FencingToken::new(9).unwrap();
         let name = || RecordName::every(Duration::from_secs(5));
-        let record = JobRecord::started(number, 1, 1, HolderLabel::default());
+        let record = JobRecord::started(fencing_token, 1, 1, HolderLabel::default());
         for op in [
             Op::Acquire {
                 key: key(),
                 token: token(),
                 policy,
                 ttl,
-                proposal: Some(number),
+                proposal: Some(fencing_token),
                 place: None,
             },
-            Op::Confirm(Confirm { key: key(), token: token(), policy, ttl, number }),
+            Op::Confirm(Confirm { key: key(), token: token(), policy, ttl, fencing_token }),
             Op::Resume { key: key(), token: token(), policy, ttl },
             Op::Steal { key: key(), token: token(), policy, ttl, any: true },
             Op::Release {
@@ -246,7 +246,7 @@ mod tests {
                 entries: Vec::new(),
                 leave_tombstone: true,
                 cool_down: None,
-                number: Some(number),
+                fencing_token: Some(fencing_token),
                 timeouts: None,
             },
             Op::ForceRelease(ForceRelease { key: key(), token: token(), policy, any: true }),

@@ -67,8 +67,8 @@ impl From<&Ttl> for CallWord<'_> {
 }
 
 impl From<&FencingToken> for CallWord<'_> {
-    fn from(number: &FencingToken) -> Self {
-        Self::Number(number.get())
+    fn from(fencing_token: &FencingToken) -> Self {
+        Self::Number(fencing_token.get())
     }
 }
 

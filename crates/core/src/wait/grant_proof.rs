@@ -2,7 +2,7 @@
 
 use crate::{FencingToken, Timestamp, Ttl};
 
-/// What an answered request proves about later grants: a grant with a larger number was made
+/// What an answered request proves about later grants: a grant with a larger fencing token was made
 /// after that request was sent, and its TTL began after that too.
 ///
 /// So a waiter that counts the TTL from before the request may stop too early, but never too late.
@@ -11,27 +11,27 @@ use crate::{FencingToken, Timestamp, Ttl};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct GrantProof {
     sent: Timestamp,
-    last_number: Option<FencingToken>,
+    last_fencing_token: Option<FencingToken>,
 }
 
 impl GrantProof {
-    /// Creates the proof of a request that was queued at `sent`. The reply named this number as
-    /// the last one of the lock.
+    /// Creates the proof of a request that was queued at `sent`. The reply named this fencing token
+    /// as the last one of the lock.
     #[must_use]
-    pub const fn new(sent: Timestamp, last_number: Option<FencingToken>) -> Self {
-        Self { sent, last_number }
+    pub const fn new(sent: Timestamp, last_fencing_token: Option<FencingToken>) -> Self {
+        Self { sent, last_fencing_token }
     }
 
-    /// Whether the waiter may rely on a grant with this number, for which its entry has asked the
-    /// lock's full `ttl`. Otherwise it must acquire the lock first.
+    /// Whether the waiter may rely on a grant with this fencing token, for which its entry has
+    /// asked the lock's full `ttl`. Otherwise it must acquire the lock first.
     ///
     /// That is also so once a renewal would be due, so a handed-over lease outlasts the same pause
     /// as any other. The caller must have no unanswered acquisition with the same token: it could
     /// arrive after the release, and queue again.
     #[must_use]
-    pub fn covers(&self, now: Timestamp, number: FencingToken, ttl: Ttl) -> bool {
-        // Without a last number, the fence key of an earlier grant may have expired.
-        let is_later = self.last_number.is_some_and(|last| number > last);
+    pub fn covers(&self, now: Timestamp, fencing_token: FencingToken, ttl: Ttl) -> bool {
+        // Without a last fencing token, the fence key of an earlier grant may have expired.
+        let is_later = self.last_fencing_token.is_some_and(|last| fencing_token > last);
         is_later && now < self.sent + ttl.validity() / 3
     }
 
@@ -51,19 +51,20 @@ mod tests {
     #[test]
     fn a_grant_is_valid_from_before_the_request_that_it_follows() {
         let ms = Duration::from_millis;
-        let [number, larger] = [7, 8].map(|number| FencingToken::new(number).unwrap());
+        let [fencing_token, larger] =
+            [7, 8].map(|fencing_token| FencingToken::new(fencing_token).unwrap());
         let sent = Timestamp::from_nanos(1_000_000_000);
         let ttl = Ttl::new(ms(1_000)).unwrap();
-        for (last_number, after, number, expected) in [
-            (None, 0, number, false),
-            (Some(number), 329, larger, true),
-            (Some(number), 330, larger, false),
-            (Some(number), 0, number, false),
-            (Some(larger), 0, number, false),
+        for (last_fencing_token, after, fencing_token, expected) in [
+            (None, 0, fencing_token, false),
+            (Some(fencing_token), 329, larger, true),
+            (Some(fencing_token), 330, larger, false),
+            (Some(fencing_token), 0, fencing_token, false),
+            (Some(larger), 0, fencing_token, false),
         ] {
-            let proof = GrantProof::new(sent, last_number);
-            let covers = proof.covers(sent + ms(after), number, ttl);
-            assert_eq!(covers, expected, "{last_number:?}, {after} ms, {number}");
+            let proof = GrantProof::new(sent, last_fencing_token);
+            let covers = proof.covers(sent + ms(after), fencing_token, ttl);
+            assert_eq!(covers, expected, "{last_fencing_token:?}, {after} ms, {fencing_token}");
         }
     }
 }

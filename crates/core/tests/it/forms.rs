@@ -23,8 +23,8 @@ impl Forms {
             });
         }
         match reply {
-            Reply::Voted { reply, last_number, .. } => {
-                self.add(if last_number.is_some() { "voted" } else { "voted: no number" });
+            Reply::Voted { reply, last_fencing_token, .. } => {
+                self.add(if last_fencing_token.is_some() { "voted" } else { "voted: no number" });
                 self.count(op, reply, &[]);
             }
             Reply::Confirmed { answer, .. } => self.add(match answer {
@@ -90,11 +90,17 @@ impl Forms {
             // Records and receipts have keys and tests of their own.
             Reply::Record(_) | Reply::Recorded(_) | Reply::Touched { .. } => {}
             Reply::Released(Released { release, next }) => self.add(released(release, *next)),
-            Reply::Inspected(Inspection { held, last_number, waiters, shares, .. }) => {
+            Reply::Inspected(Inspection {
+                held,
+                last_number: last_fencing_token,
+                waiters,
+                shares,
+                ..
+            }) => {
                 if shares.as_ref().is_some_and(|shares| shares.count > 1) {
                     self.add("inspected: shares");
                 }
-                self.add(match (held, last_number) {
+                self.add(match (held, last_fencing_token) {
                     (None, _) => "inspected: free",
                     (_, None) => "inspected: no number",
                     _ => "inspected",

@@ -288,7 +288,7 @@ impl Model {
                 let (score, _) = members.iter().find(|(score, _)| *score >= TOMBSTONES)?;
                 from_ms(after(score - TOMBSTONES + TOMBSTONE_MS, *ms))
             }
-            Move::ToLastNumber(us) => after(FencingToken::MAX.get(), *us),
+            Move::ToLastFencingToken(us) => after(FencingToken::MAX.get(), *us),
         };
         // No clock shows the year 200,000, nor a time before this library existed.
         (EARLIEST_US..=LATEST_US).contains(&target).then_some(target)

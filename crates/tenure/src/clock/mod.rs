@@ -1,4 +1,4 @@
-//! The lease clock, which does not stop during suspend, and the wall clock for fencing numbers.
+//! The lease clock, which does not stop during suspend, and the wall clock for fencing tokens.
 
 mod agenda;
 mod pulse;

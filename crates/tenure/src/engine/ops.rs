@@ -150,18 +150,12 @@ impl Request for Acquire {
             Reply::Granted(fencing_token) => {
                 AcquireAnswer::Granted { fencing_token, slots: Vec::new() }
             }
-            Reply::Shared { number, slots } => {
-                AcquireAnswer::Granted { fencing_token: number, slots }
+            Reply::Shared { fencing_token, slots } => {
+                AcquireAnswer::Granted { fencing_token, slots }
             }
             Reply::Held(held) => AcquireAnswer::Held(held),
-            Reply::Queued { held, ticket, position, last_number, spread } => {
-                AcquireAnswer::Queued {
-                    held,
-                    ticket,
-                    position,
-                    last_fencing_token: last_number,
-                    spread,
-                }
+            Reply::Queued { held, ticket, position, last_fencing_token, spread } => {
+                AcquireAnswer::Queued { held, ticket, position, last_fencing_token, spread }
             }
             Reply::More => AcquireAnswer::More,
             Reply::Free => AcquireAnswer::Free,
@@ -204,8 +198,8 @@ impl Request for Vote {
 
     fn read(reply: Reply) -> Option<Ballot> {
         let (reply, counter) = match reply {
-            Reply::Voted { reply, last_number, wall_us } => {
-                (*reply, Some(Counter { last: last_number, wall_us }))
+            Reply::Voted { reply, last_fencing_token, wall_us } => {
+                (*reply, Some(Counter { last: last_fencing_token, wall_us }))
             }
             reply => (reply, None),
         };
@@ -298,14 +292,23 @@ impl Request for Release {
     type Answer = Released;
 
     fn into_op(self) -> Op {
-        let Self { key, token, policy, residue, cool_down, fencing_token: number, timeouts } = self;
+        let Self { key, token, policy, residue, cool_down, fencing_token, timeouts } = self;
         let Residue { entries, ambiguous: leave_tombstone } = residue;
         let cool_down = cool_down.and_then(|(token, until)| {
             let ms = until.since(clock::now()).as_nanos().div_ceil(1_000_000);
             let ms = u64::try_from(ms).unwrap_or(u64::MAX);
             (ms > 0).then_some(CoolDown { token, ms })
         });
-        Op::Release { key, token, policy, entries, leave_tombstone, cool_down, number, timeouts }
+        Op::Release {
+            key,
+            token,
+            policy,
+            entries,
+            leave_tombstone,
+            cool_down,
+            fencing_token,
+            timeouts,
+        }
     }
 
     fn read(reply: Reply) -> Option<Released> {

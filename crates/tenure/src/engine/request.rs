@@ -108,13 +108,7 @@ impl AcquireRequest {
     /// The request to a node to raise its counter to the fencing token of this attempt.
     pub(super) fn confirmation(&self, token: Token, fencing_token: FencingToken) -> ops::Confirm {
         let ttl = self.settings.ttl;
-        ops::Confirm {
-            key: self.key.clone(),
-            token,
-            policy: self.policy,
-            ttl,
-            number: fencing_token,
-        }
+        ops::Confirm { key: self.key.clone(), token, policy: self.policy, ttl, fencing_token }
     }
 }
 

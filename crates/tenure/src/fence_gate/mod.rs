@@ -4,11 +4,11 @@ use std::sync::{Mutex, PoisonError};
 
 use tenure_core::{FencingToken, Token};
 
-/// A script for resources that live in Redis: sets a value unless the number is stale.
+/// A script for resources that live in Redis: sets a value unless the fencing token is stale.
 ///
-/// `KEYS`: 1 the resource, 2 the key that stores its largest number with a digest of the token.
-/// `ARGV`: 1 the fencing token, 2 the token, 3 the value. Returns 1 if the value was set, 0 if the
-/// number was stale.
+/// `KEYS`: 1 the resource, 2 the key that stores its largest fencing token with a digest of the
+/// token. `ARGV`: 1 the fencing token, 2 the token, 3 the value. Returns 1 if the value was set, 0
+/// if the fencing token was stale.
 ///
 /// **It does not make a read followed by a write safe.** It has no step before the read, so a
 /// paused holder's write can land between its successor's read and write, and be lost. It also
@@ -16,16 +16,17 @@ use tenure_core::{FencingToken, Token};
 #[deprecated(note = "it can lose an update; use the lease's `read` and `commit`")]
 pub const FENCED_SET: &str = include_str!("fenced_set.lua");
 
-/// Lets a resource reject holders whose lease has ended: it remembers the largest number it has
-/// seen.
+/// Lets a resource reject holders whose lease has ended: it remembers the largest fencing token it
+/// has seen.
 ///
 /// A holder that was paused past the end of its lease does not know that it lost the lock. The next
-/// holder has a larger number, so once the resource has seen that, it can reject the smaller one.
-/// Check the number **before the first read**, not only before the write. Otherwise a stale write
-/// can slip in between the new holder's read and its write.
+/// holder has a larger fencing token, so once the resource has seen that, it can reject the smaller
+/// one. Check the fencing token **before the first read**, not only before the write. Otherwise a
+/// stale write can slip in between the new holder's read and its write.
 ///
-/// This gate keeps the number in memory, for a resource that is one process. For data in SQL, call
-/// [`Lease::fence`](crate::Lease::fence), and for data in Redis the lease's `read` and `commit`.
+/// This gate keeps the fencing token in memory, for a resource that is one process. For data in
+/// SQL, call [`Lease::fence`](crate::Lease::fence), and for data in Redis the lease's `read` and
+/// `commit`.
 ///
 /// ```
 /// # let client = tenure::blocking::Client::connect("memory://")?;
@@ -44,37 +45,38 @@ pub struct FenceGate {
 }
 
 impl FenceGate {
-    /// Creates a gate that has not seen any number.
+    /// Creates a gate that has not seen any fencing token.
     #[must_use]
     pub const fn new() -> Self {
         Self { largest: Mutex::new(None) }
     }
 
-    /// Admits a holder, unless a larger number was admitted before.
+    /// Admits a holder, unless a larger fencing token was admitted before.
     ///
-    /// The same holder is admitted again. Two holders have the same number only if a server lost
-    /// its counter and its clock was stepped back; then only the first is admitted.
+    /// The same holder is admitted again. Two holders have the same fencing token only if a server
+    /// lost its counter and its clock was stepped back; then only the first is admitted.
     ///
     /// # Errors
     ///
-    /// [`StaleToken`] if the number is stale: the holder's lease has ended.
-    pub fn admit(&self, number: FencingToken, token: &Token) -> Result<(), StaleToken> {
+    /// [`StaleToken`] if the fencing token is stale: the holder's lease has ended.
+    pub fn admit(&self, fencing_token: FencingToken, token: &Token) -> Result<(), StaleToken> {
         let mut largest = self.largest.lock().unwrap_or_else(PoisonError::into_inner);
         match &*largest {
-            Some((seen, by)) if number < *seen || (number == *seen && token != by) =>
+            Some((seen, by))
+                if fencing_token < *seen || (fencing_token == *seen && token != by) =>
             {
                 #[expect(deprecated, reason = "released programs read it")]
-                Err(StaleToken { fencing_token: number, number, seen: *seen })
+                Err(StaleToken { fencing_token, number: fencing_token, seen: *seen })
             }
             _ => {
-                *largest = Some((number, token.clone()));
+                *largest = Some((fencing_token, token.clone()));
                 Ok(())
             }
         }
     }
 }
 
-/// The resource has admitted a larger number: this holder's lease has ended.
+/// The resource has admitted a larger fencing token: this holder's lease has ended.
 ///
 /// ```
 /// fn write(gate: &tenure::fence::FenceGate, lease: &tenure::Lease) {
@@ -92,7 +94,7 @@ pub struct StaleToken {
     /// The earlier name of [`fencing_token`](Self::fencing_token).
     #[deprecated(note = "use `fencing_token`")]
     pub number: FencingToken,
-    /// The largest number seen.
+    /// The largest fencing token seen.
     pub seen: FencingToken,
 }
 
@@ -105,13 +107,13 @@ mod tests {
     #[test]
     fn smaller_numbers_and_equal_ones_of_other_holders_are_refused() {
         let token = |hex: &str| -> Token { format!("{}@", hex.repeat(32)).parse().unwrap() };
-        let number = |n| FencingToken::new(n).unwrap();
+        let fencing_token = |n| FencingToken::new(n).unwrap();
         let gate = FenceGate::new();
-        assert_eq!(gate.admit(number(5), &token("a")), Ok(()));
-        assert_eq!(gate.admit(number(5), &token("a")), Ok(()));
-        assert!(gate.admit(number(5), &token("b")).is_err());
-        assert_eq!(gate.admit(number(6), &token("b")), Ok(()));
-        let stale = gate.admit(number(5), &token("a")).unwrap_err();
-        assert_eq!((stale.fencing_token, stale.seen), (number(5), number(6)));
+        assert_eq!(gate.admit(fencing_token(5), &token("a")), Ok(()));
+        assert_eq!(gate.admit(fencing_token(5), &token("a")), Ok(()));
+        assert!(gate.admit(fencing_token(5), &token("b")).is_err());
+        assert_eq!(gate.admit(fencing_token(6), &token("b")), Ok(()));
+        let stale = gate.admit(fencing_token(5), &token("a")).unwrap_err();
+        assert_eq!((stale.fencing_token, stale.seen), (fencing_token(5), fencing_token(6)));
     }
 }

@@ -230,8 +230,9 @@ async fn loss_at_server(lease: &Lease) -> Option<Option<LossReason>> {
     let asked = lease.engine().ask(|reply| Command::Inspect { inspect, max_ttl, reply });
     let inspection = asked.await?.ok()?;
     let Some(held) = inspection.held else { return Some(Some(LossReason::Gone)) };
-    let has_our_number = inspection.last_number.is_none_or(|last| last == lease.fencing_token());
-    if has_our_number && held.holder == wire::holder(lease.token().as_bytes()) {
+    let has_our_fencing_token =
+        inspection.last_number.is_none_or(|last| last == lease.fencing_token());
+    if has_our_fencing_token && held.holder == wire::holder(lease.token().as_bytes()) {
         return Some(None);
     }
     Some(Some(LossReason::Taken { holder: held.holder }))

@@ -243,11 +243,11 @@ impl Lock {
     /// Resumes the lease of a token, from [`LockGuard::detach`] or another process.
     ///
     /// The fencing token stays the same, and the TTL is only raised. (With several servers the
-    /// number may be larger, if some of those that agreed on it do not answer.) `None` if the token
-    /// no longer holds the lock: a lease that has ended is never acquired again.
+    /// fencing token may be larger, if some of those that agreed on it do not answer.) `None` if
+    /// the token no longer holds the lock: a lease that has ended is never acquired again.
     ///
     /// The token of a permit or a reader is resumed as what it was, whichever handle of its key
-    /// this is, and gets a new, larger number.
+    /// this is, and gets a new, larger fencing token.
     ///
     /// # Errors
     ///

@@ -239,7 +239,7 @@ mod tests {
         let key = LockKey::new("k").unwrap();
         let token = wire::token(7, &HolderLabel::new("h").unwrap());
         let entries = Vec::new();
-        let number = FencingToken::new(1);
+        let fencing_token = FencingToken::new(1);
         let ttl = Ttl::new(Duration::from_secs(600)).unwrap();
         let listener = ReleaseListener::new(&key);
         let take = Op::Steal {
@@ -256,7 +256,7 @@ mod tests {
             entries,
             leave_tombstone: false,
             cool_down: None,
-            number,
+            fencing_token,
             timeouts: None,
         };
         let open =

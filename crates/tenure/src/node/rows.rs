@@ -11,7 +11,7 @@ pub(crate) type PendingRead<T> = Pin<Box<dyn Future<Output = Result<T, NodeError
 
 /// A table in memory or in a file. Each call holds it only briefly.
 pub(crate) trait Rows {
-    /// The keys of some rows from this key on. Rows with only a fencing number are left out.
+    /// The keys of some rows from this key on. Rows with only a fencing token are left out.
     fn keys_from(&self, first: Vec<u8>) -> PendingRead<KeyPage>;
 
     /// The state of these locks, in the same order.

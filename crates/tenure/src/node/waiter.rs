@@ -20,7 +20,7 @@ use super::{queue_entries::QueueEntries, release_listener::ReleaseListeners};
 pub(crate) enum WaiterEvent {
     /// Try at once: the waiter may have missed a message.
     Acquire,
-    /// The lock was handed to the waiter, with this number.
+    /// The lock was handed to the waiter, with this fencing token.
     Granted(FencingToken),
     /// The lock was handed to another waiter, and this one becomes the successor watch.
     SuccessorWatch { grant_ttl_ms: u64, granted: Channel },
@@ -232,10 +232,11 @@ impl Waiters {
     pub(super) fn deliver(&self, wake: Notification) {
         let channel = wake.to().clone();
         let (token, event) = match wake {
-            Notification::Grant { token, number, .. } => {
-                // No proof covers the first number, so the waiter confirms a grant without one.
-                let number = number.or(FencingToken::new(1));
-                (token, number.map_or(WaiterEvent::Acquire, WaiterEvent::Granted))
+            Notification::Grant { token, fencing_token, .. } => {
+                // No proof covers the first fencing token, so the waiter confirms a grant without
+                // one.
+                let fencing_token = fencing_token.or(FencingToken::new(1));
+                (token, fencing_token.map_or(WaiterEvent::Acquire, WaiterEvent::Granted))
             }
             Notification::SuccessorWatch { token, grant_ttl_ms, granted, .. } => {
                 (token, WaiterEvent::SuccessorWatch { grant_ttl_ms, granted })

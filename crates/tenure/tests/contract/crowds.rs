@@ -29,13 +29,13 @@ pub(super) fn callers_at_the_same_moment_each_get_their_own_answer(at: &Place) {
         start.wait();
         let once = |_| {
             let guard = lock.try_acquire().unwrap()?;
-            let number = guard.fencing_token();
+            let fencing_token = guard.fencing_token();
             guard.release().unwrap();
-            Some(number)
+            Some(fencing_token)
         };
-        let numbers: Vec<_> = (0..8).filter_map(once).collect();
-        assert_eq!(numbers.len(), if nth % 2 == 0 { 0 } else { 8 }, "caller {nth}");
-        assert!(numbers.is_sorted_by(|a, b| a < b), "{numbers:?}");
+        let fencing_tokens: Vec<_> = (0..8).filter_map(once).collect();
+        assert_eq!(fencing_tokens.len(), if nth % 2 == 0 { 0 } else { 8 }, "caller {nth}");
+        assert!(fencing_tokens.is_sorted_by(|a, b| a < b), "{fencing_tokens:?}");
     };
     thread::scope(|scope| (0..CALLERS).for_each(|nth| drop(scope.spawn(move || call(nth)))));
     held.into_iter().for_each(|guard| guard.release().unwrap());
@@ -47,18 +47,18 @@ pub(super) fn patient_callers_are_served_after_a_crowd_has_given_up(at: &Place) 
     let guard = lock.acquire().unwrap();
     let hold = || {
         let guard = lock.acquire().unwrap();
-        let number = guard.fencing_token();
+        let fencing_token = guard.fencing_token();
         guard.release().unwrap();
-        number
+        fencing_token
     };
     let give_up = || lock.acquire_within(Duration::from_millis(50)).unwrap_err();
-    let numbers: BTreeSet<_> = thread::scope(|scope| {
+    let fencing_tokens: BTreeSet<_> = thread::scope(|scope| {
         let patient: Vec<_> = (0..6).map(|_| scope.spawn(hold)).collect();
         thread::scope(|crowd| (0..16).for_each(|_| drop(crowd.spawn(give_up))));
         guard.release().unwrap();
         patient.into_iter().map(|caller| caller.join().unwrap()).collect()
     });
-    assert_eq!(numbers.len(), 6);
+    assert_eq!(fencing_tokens.len(), 6);
     at.becomes_free();
 }
 

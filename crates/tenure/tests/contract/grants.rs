@@ -16,12 +16,12 @@ pub(super) fn a_detached_lease_keeps_its_ttl_after_its_client_is_closed(at: &Pla
         let client = at.client();
         let lock = client.lock(&at.key);
         let guard = at.acquire(grant, &lock);
-        let number = guard.fencing_token();
+        let fencing_token = guard.fencing_token();
         let token = guard.detach();
         client.close().unwrap();
         assert!(at.ttl_left() > LONG / 2, "{grant:?}");
         let guard = next.resume(token).unwrap().expect("the token holds the lock");
-        assert_eq!(guard.fencing_token(), number, "{grant:?}");
+        assert_eq!(guard.fencing_token(), fencing_token, "{grant:?}");
         guard.release().unwrap();
     }
 }
@@ -55,9 +55,9 @@ pub(super) fn a_job_hands_its_lock_over_and_stays_done(at: &Place) {
         guard.release().unwrap();
         at.becomes_free();
         let Once::Due(run) = job.once(&period).unwrap() else { panic!("{grant:?}: it is not due") };
-        let number = run.number();
+        let fencing_token = run.fencing_token();
         let guard = at.acquire_after(&other, || run.succeed().unwrap());
-        assert!(guard.fencing_token() > number);
+        assert!(guard.fencing_token() > fencing_token);
         assert!(matches!(job.once(&period).unwrap(), Once::Done(_)), "{grant:?}");
         guard.release().unwrap();
     }

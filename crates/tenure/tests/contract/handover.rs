@@ -8,7 +8,7 @@ use crate::secs;
 pub(super) fn a_detached_lease_is_resumed_by_another_client(at: &Place) {
     let client = at.client();
     let guard = client.lock(&at.key).with_options(patient().ttl(secs(20))).acquire().unwrap();
-    let number = guard.fencing_token();
+    let fencing_token = guard.fencing_token();
     let lease = guard.lease();
     let printed = guard.detach().as_str().to_owned();
     assert_eq!(lease.ensure_held().map_err(|loss| loss.reason), Err(LossReason::Released));
@@ -16,7 +16,7 @@ pub(super) fn a_detached_lease_is_resumed_by_another_client(at: &Place) {
     let token: Token = printed.parse().unwrap();
     let lock = at.client().lock(&at.key).with_options(patient().ttl(secs(60)));
     let guard = lock.resume(token).unwrap().expect("it is held by this token");
-    assert_eq!(guard.fencing_token(), number);
+    assert_eq!(guard.fencing_token(), fencing_token);
     assert_eq!(guard.token().as_str(), printed);
     assert!(at.ttl_left() > secs(30), "the TTL is raised");
     assert!(guard.valid_for().unwrap() > secs(30));

@@ -67,11 +67,11 @@ pub(super) fn inspect_reports_what_is_at_the_key(at: &Place) {
     assert_eq!(held.holder.to_string(), "x");
     assert!(matches!(held.ttl_left, TtlLeft::Ends(left) if left > secs(10) && left <= secs(20)));
     assert_eq!(inspection.last_number, Some(guard.fencing_token()));
-    let number = guard.fencing_token();
+    let fencing_token = guard.fencing_token();
     guard.release().unwrap();
     let free = lock.inspect().unwrap();
-    // The number outlives the lease, since the next one must be larger.
-    assert_eq!((free.held, free.last_number), (None, Some(number)));
+    // The fencing token outlives the lease, since the next one must be larger.
+    assert_eq!((free.held, free.last_number), (None, Some(fencing_token)));
 }
 
 pub(super) fn similar_names_are_separate_locks_behind_a_prefix(at: &Place) {

@@ -46,7 +46,7 @@ pub(super) fn each_kind_of_lock_is_listed_once_and_a_free_one_is_not(at: &Place)
     let Once::Due(run) = client.lock(":job").once(&Period::named("today")).unwrap() else {
         panic!("the job is due")
     };
-    let run_number = run.number();
+    let run_fencing_token = run.fencing_token();
     run.succeed().unwrap();
     at.all_catch_up(&lock);
     let mut expected = vec![LockKind::Lock, LockKind::Job];
@@ -59,7 +59,7 @@ pub(super) fn each_kind_of_lock_is_listed_once_and_a_free_one_is_not(at: &Place)
     let has_queue = at.has_queue(&lock);
     let other = at.client().with_prefix(&at.key).lock(":held");
     let token = guard.token().clone();
-    let number = guard.fencing_token();
+    let fencing_token = guard.fencing_token();
     let locks = thread::scope(|scope| {
         at.enqueue(scope, &other, || drop(other.acquire_within(LIMIT).unwrap()));
         let locks = list(&client, ListOptions::new());
@@ -74,13 +74,13 @@ pub(super) fn each_kind_of_lock_is_listed_once_and_a_free_one_is_not(at: &Place)
     let held = state.held.as_ref().unwrap();
     assert_eq!(held.holder.to_string(), "first");
     assert!(held.ttl_left.get().is_some_and(|left| LONG / 2 < left && left <= LONG), "{held:?}");
-    assert_eq!(state.last_number, Some(number));
+    assert_eq!(state.last_number, Some(fencing_token));
     if has_queue {
         assert_eq!(state.waiting, Some(1));
         assert!(state.waiting_for(&state.waiters[0]).unwrap() <= state.held_for().unwrap());
     }
     assert_eq!(locks[1].inspection.held, None);
-    assert_eq!(locks[1].last_run.as_ref().unwrap().fencing_token, run_number);
+    assert_eq!(locks[1].last_run.as_ref().unwrap().fencing_token, run_fencing_token);
     if let Some(pool) = locks.get(2) {
         let shares = pool.inspection.shares.as_ref().unwrap();
         assert_eq!((shares.count, shares.permits_in_use, shares.holders.len()), (1, 3, 1));

@@ -24,11 +24,11 @@ pub(super) fn a_job_that_succeeded_is_done_for_its_period(at: &Place) {
     let lock = at.client().lock(&at.key).with_options(patient().label("first"));
     assert_eq!(lock.last_run().unwrap(), None);
     let run = due(lock.once(&release_7()).unwrap());
-    let number = run.number();
+    let fencing_token = run.fencing_token();
     run.succeed().unwrap();
     let other = at.client().lock(&at.key);
     let Once::Done(record) = other.once(&release_7()).unwrap() else { panic!("it is not done") };
-    assert_eq!((record.fencing_token, record.attempt), (number, 1));
+    assert_eq!((record.fencing_token, record.attempt), (fencing_token, 1));
     assert_eq!(record.holder.to_string(), "first");
     assert!(matches!(record.state, JobState::Succeeded { .. }), "{record:?}");
     let last = other.last_run().unwrap().expect("a run");

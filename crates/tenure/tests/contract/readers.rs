@@ -25,8 +25,8 @@ pub(super) fn readers_hold_together_and_a_writer_alone(at: &Place) {
 
     let first = prices.read().try_acquire().unwrap().expect("the writer has left");
     let second = other.read().try_acquire().unwrap().expect("readers hold together");
-    let numbers = [first.fencing_token(), second.fencing_token()];
-    assert!(numbers.iter().all(|number| *number > written));
+    let fencing_tokens = [first.fencing_token(), second.fencing_token()];
+    assert!(fencing_tokens.iter().all(|fencing_token| *fencing_token > written));
     let shares = prices.write().inspect().unwrap().shares.unwrap();
     assert_eq!(shares.count, 2);
     assert!(shares.holders.iter().all(|holder| holder.share == Share::READER), "{shares:?}");
@@ -42,7 +42,7 @@ pub(super) fn readers_hold_together_and_a_writer_alone(at: &Place) {
         }
         second.release().unwrap();
     });
-    assert!(numbers.iter().all(|number| *number < writing.fencing_token()));
+    assert!(fencing_tokens.iter().all(|fencing_token| *fencing_token < writing.fencing_token()));
     writing.release().unwrap();
     assert!(!at.is_held());
 }

@@ -15,7 +15,7 @@ pub(super) fn a_dropped_guard_releases(at: &Place) {
 pub(super) fn a_minimum_hold_outlasts_the_release(at: &Place) {
     let lock = at.client().lock(&at.key).with_options(patient().label("me").min_hold(LONG));
     let guard = lock.acquire().unwrap();
-    let number = guard.fencing_token();
+    let fencing_token = guard.fencing_token();
     guard.release().unwrap();
     at.all_catch_up(&lock);
     let other = at.client().lock(&at.key);
@@ -24,7 +24,7 @@ pub(super) fn a_minimum_hold_outlasts_the_release(at: &Place) {
     assert_eq!(holder.to_string(), "me, cooling down");
     at.expire(&other);
     let next = other.acquire_within(LIMIT).unwrap();
-    assert!(next.fencing_token() > number);
+    assert!(next.fencing_token() > fencing_token);
     next.release().unwrap();
     // A release by token frees the lock at once.
     lock.release(&lock.acquire().unwrap().detach()).unwrap();

@@ -107,7 +107,7 @@ pub(super) fn a_share_is_resumed_and_released_only_by_its_token(at: &Place) {
 
     let stays = take(&gpus.permit());
     let pair = take(&gpus.permits(2));
-    let number = pair.fencing_token();
+    let fencing_token = pair.fencing_token();
     let token: Token = pair.detach().as_str().parse().unwrap();
     let other = at.client().lock(&at.key);
     let unknown: Token = format!("{}@%p2/3", "1".repeat(32)).parse().unwrap();
@@ -118,7 +118,7 @@ pub(super) fn a_share_is_resumed_and_released_only_by_its_token(at: &Place) {
 
     let resumed = other.resume(token).unwrap().expect("the token holds a share");
     assert_eq!(resumed.lease().slots(), [1, 2]);
-    assert!(resumed.fencing_token() > number);
+    assert!(resumed.fencing_token() > fencing_token);
     let token = resumed.detach();
     other.release(&token).unwrap();
     let again = other.release(&token);
@@ -164,7 +164,7 @@ pub(super) fn the_smallest_limit_among_the_holders_is_reached_and_never_exceeded
 #[derive(Default)]
 struct Seen {
     slots_in_use: BTreeSet<u32>,
-    last_numbers: BTreeMap<u32, FencingToken>,
+    last_fencing_tokens: BTreeMap<u32, FencingToken>,
     most_holders: usize,
 }
 
@@ -177,7 +177,7 @@ fn most_holders(locks: &[Lock], awaited: usize) -> usize {
         {
             let mut seen = seen.lock().unwrap();
             assert!(seen.slots_in_use.insert(slot), "two hold slot {slot}");
-            let last = seen.last_numbers.insert(slot, guard.fencing_token());
+            let last = seen.last_fencing_tokens.insert(slot, guard.fencing_token());
             assert!(last < Some(guard.fencing_token()), "the number of slot {slot} has not grown");
             seen.most_holders = seen.most_holders.max(seen.slots_in_use.len());
         }

@@ -217,7 +217,7 @@ pub(crate) enum Run {
 }
 
 impl Run {
-    pub(crate) fn number(&self) -> FencingToken {
+    pub(crate) fn fencing_token(&self) -> FencingToken {
         match self {
             Self::Async(run) => run.guard().fencing_token(),
             Self::Blocking(run) => run.lease().fencing_token(),

@@ -7,7 +7,7 @@
 //!
 //! - [`acquire`], [`release`], [`loss`]: the life of a lease.
 //! - [`wait`]: the wait queue.
-//! - [`fencing`], [`quorum`], [`eligibility`]: numbers, and several servers that vote.
+//! - [`fencing`], [`quorum`], [`eligibility`]: fencing tokens, and several servers that vote.
 //! - [`guarded`]: data under a lock, in Redis and in SQL.
 //! - [`family`]: semaphores, readers, sets, leaders and owners, beyond their contract.
 //! - [`periods`], [`jobs`]: jobs that run once per period, under wrong clocks and other faults.

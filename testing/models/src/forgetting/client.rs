@@ -95,7 +95,7 @@ impl ForgettingModel {
             let vote = match answer {
                 VoteAnswer::None => continue,
                 VoteAnswer::Yes => Vote::Granted(FencingToken::MIN),
-                VoteAnswer::Other => Vote::Refused { held: other(), last_number: None },
+                VoteAnswer::Other => Vote::Refused { held: other(), last_fencing_token: None },
                 VoteAnswer::Nothing => Vote::Unknown,
             };
             attempt.handle_vote(at(round.age), NodeId(index), vote);

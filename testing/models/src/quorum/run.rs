@@ -94,7 +94,7 @@ impl QuorumModel {
             token: self.names.token(who),
             policy: Policy::default(),
             ttl: self.names.ttl,
-            number: token(least),
+            fencing_token: token(least),
         });
         match self.names.carry_out(node, &op)? {
             Reply::Confirmed { answer: Confirmation::Ours(last), .. } => {
@@ -127,7 +127,7 @@ impl QuorumModel {
             entries: Vec::new(),
             leave_tombstone: false,
             cool_down: None,
-            number: Some(token(leaves)),
+            fencing_token: Some(token(leaves)),
             timeouts: None,
         };
         self.names.carry_out(&mut state.nodes[node], &op)?;

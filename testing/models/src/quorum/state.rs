@@ -114,7 +114,7 @@ impl NodeReply {
     pub(crate) fn vote(self) -> Vote {
         match self {
             Self::Ours(last) => Vote::Granted(token(last)),
-            Self::Other => Vote::Refused { held: other(), last_number: None },
+            Self::Other => Vote::Refused { held: other(), last_fencing_token: None },
             Self::Gone | Self::Nothing => Vote::Unknown,
         }
     }

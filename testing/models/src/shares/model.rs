@@ -198,7 +198,7 @@ impl<'a> SharesModel<'a> {
         let phase = &mut state.clients[who].phase;
         let (number, slots) = match reply {
             Reply::Granted(number) => (number.get(), Vec::new()),
-            Reply::Shared { number, slots } => (number.get(), slots),
+            Reply::Shared { fencing_token, slots } => (fencing_token.get(), slots),
             Reply::Renewed(answers) if answers == [RenewalAnswer::Renewed] => {
                 let SharePhase::Holding { ticks, .. } = phase else {
                     let words = format!("client {who} has renewed after a forced release");

@@ -76,7 +76,7 @@ impl Requests {
                 entries: vec![entry.clone()],
                 leave_tombstone: true,
                 cool_down: None,
-                number: None,
+                fencing_token: None,
                 timeouts: None,
             },
             token,

@@ -48,7 +48,7 @@ enum Rule {
 /// One hold: the servers that it reaches, and how many minutes its client's clock is ahead.
 type Hold = ([usize; 2], i64);
 
-/// The first case in which the second holder's number is not the larger one.
+/// The first case in which the second holder's fencing token is not the larger one.
 fn counterexample(rule: Rule) -> Option<String> {
     let majorities = [[0, 1], [1, 2], [0, 2]];
     let clients = [-120, -60, -30, 0, 30, 60, 120];
@@ -59,8 +59,8 @@ fn counterexample(rule: Rule) -> Option<String> {
         for (first, second) in holds.iter().flat_map(|one| holds.iter().map(move |it| (one, it))) {
             for pause in [1, 9, 11, 41, 69, 71, 101, 129, 131, 161, 191, 300] {
                 let mut servers = Servers { rule, clocks, rows: Default::default() };
-                let numbers = servers.hold(0, *first).zip(servers.hold(pause, *second));
-                let Some((earlier, later)) = numbers else { continue };
+                let fencing_tokens = servers.hold(0, *first).zip(servers.hold(pause, *second));
+                let Some((earlier, later)) = fencing_tokens else { continue };
                 compared += 1;
                 if later <= earlier {
                     return Some(format!("{clocks:?}: {first:?}, after {pause} min {second:?}"));
@@ -80,8 +80,8 @@ struct Servers {
 }
 
 impl Servers {
-    /// Acquires the lock at this minute, and releases it or leaves it to its TTL. Returns its number, if the
-    /// servers agree on one.
+    /// Acquires the lock at this minute, and releases it or leaves it to its TTL. Returns its
+    /// fencing token, if the servers agree on one.
     fn hold(&mut self, minute: i64, (majority, client_ahead): Hold) -> Option<FencingToken> {
         let retention = match self.rule {
             Rule::RetentionOfOneServer => Retention::DEFAULT,
@@ -98,14 +98,17 @@ impl Servers {
         let acquire =
             Op::Acquire { key: key(), token: token(), policy, ttl, proposal, place: None };
         let granted = majority.map(|server| match self.ask(server, minute, &acquire) {
-            Reply::Voted { last_number, .. } => last_number.expect("the lock is free"),
+            Reply::Voted { last_fencing_token, .. } => {
+                last_fencing_token.expect("the lock is free")
+            }
             reply => panic!("{reply:?}"),
         });
-        let number = agreeable(granted.into_iter(), majority.len())?;
-        let confirm = Op::Confirm(Confirm { key: key(), token: token(), policy, ttl, number });
+        let fencing_token = agreeable(granted.into_iter(), majority.len())?;
+        let confirm =
+            Op::Confirm(Confirm { key: key(), token: token(), policy, ttl, fencing_token });
         let has_it = |server: &usize| {
             matches!(self.ask(*server, minute, &confirm),
-                Reply::Confirmed { answer: Confirmation::Ours(its), .. } if its == number)
+                Reply::Confirmed { answer: Confirmation::Ours(its), .. } if its == fencing_token)
         };
         let is_confirmed = majority.iter().all(has_it);
         if has_long_ttl {
@@ -116,14 +119,14 @@ impl Servers {
                 entries: Vec::new(),
                 leave_tombstone: false,
                 cool_down: None,
-                number: Some(number),
+                fencing_token: Some(fencing_token),
                 timeouts: None,
             };
             for server in majority {
                 self.ask(server, minute, &release);
             }
         }
-        is_confirmed.then_some(number)
+        is_confirmed.then_some(fencing_token)
     }
 
     fn ask(&mut self, server: usize, minute: i64, op: &Op) -> Reply {

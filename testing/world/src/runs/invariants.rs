@@ -121,23 +121,23 @@ fn permits(stage: &Stage) -> Option<String> {
     })
 }
 
-/// An acquisition that began after another had returned has a larger number. So has a
+/// An acquisition that began after another had returned has a larger fencing token. So has a
 /// share after a writer or another share of its slot, and a writer after a share.
 fn numbers(stage: &Stage) -> Option<String> {
     let claims = stage.claims.borrow();
     let newest = claims.all.last()?;
-    let number = newest.lease.fencing_token();
+    let fencing_token = newest.lease.fencing_token();
     let earlier = claims.all.iter().filter(|claim| claim.key == newest.key);
     let mut earlier =
         earlier.filter(|claim| claim.acquired < newest.began || follows_in_slot(newest, claim));
-    // A resumed exclusive lease keeps its number.
+    // A resumed exclusive lease keeps its fencing token.
     let other = earlier.find(|claim| {
         let is_resumed = claim.share.is_none() && claim.lease.token() == newest.lease.token();
         let other = claim.lease.fencing_token();
-        other > number || other == number && !is_resumed
+        other > fencing_token || other == fencing_token && !is_resumed
     })?;
     Some(format!(
-        "client {} has number {number} of job{}, and client {} had {} before",
+        "client {} has number {fencing_token} of job{}, and client {} had {} before",
         newest.client,
         newest.key,
         other.client,

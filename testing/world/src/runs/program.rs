@@ -293,11 +293,14 @@ impl ClientProgram {
     }
 
     fn claim(&self, key: usize, lease: Lease, began: u64) -> usize {
-        let number = lease.fencing_token().get();
+        let fencing_token = lease.fencing_token().get();
         let share = lease.token().share();
         self.log(|| match lease.slots() {
-            [] => format!("holds {} with number {number}", key_name(key)),
-            slots => format!("holds the slots {slots:?} of {} with number {number}", key_name(key)),
+            [] => format!("holds {} with number {fencing_token}", key_name(key)),
+            slots => format!(
+                "holds the slots {slots:?} of {} with number {fencing_token}",
+                key_name(key)
+            ),
         });
         let acquired = self.now();
         let was_valid = lease.valid_for().is_some();

@@ -4,7 +4,7 @@ use rustix::process::Signal;
 use tenure_testkit::cli::{acquired, assert_has, at, everywhere, key, until_status};
 use tenure_testkit::{Server, ServerKind};
 
-/// Prints the number of its term, and lasts until it is ended.
+/// Prints the fencing token of its term, and lasts until it is ended.
 const TERM: &str = "echo $TENURE_FENCE; exec sleep 600";
 
 /// It receives SIGCONT since its first term.

@@ -57,7 +57,8 @@ fn status_lists_shares_and_waiting_shares() {
     }
 }
 
-/// The later reader has the last number, so the number of the outer run does not tell.
+/// The later reader has the last fencing token, so the fencing token of the outer run does not
+/// tell.
 #[test]
 fn a_wait_for_ones_own_share_is_reported() {
     for servers in with_shares() {

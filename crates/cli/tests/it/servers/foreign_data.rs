@@ -81,8 +81,8 @@ fn a_server_with_numbers_far_ahead_is_excluded_and_named() {
     for _ in 0..3 {
         let run = Tenure::to("run").url(&urls).args([&key]);
         let ran = run.sh("echo $TENURE_FENCE").run().code(0);
-        let number: u64 = ran.stdout.trim().parse().unwrap();
-        assert!(number < 5_000_000_000_000_000, "{number}");
+        let fencing_token: u64 = ran.stdout.trim().parse().unwrap();
+        assert!(fencing_token < 5_000_000_000_000_000, "{fencing_token}");
     }
     for server in [&nodes.servers()[0], &nodes.servers()[2]] {
         let last = server.cmd(&["GET", &fence]);

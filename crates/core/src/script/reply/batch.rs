@@ -70,9 +70,9 @@ fn listed(op: &Op, position: u64, answer: Answer) -> Option<MemberReply> {
 fn usual(op: &Op, wall_us: u64) -> Option<Reply> {
     match op {
         Op::Acquire { proposal: None, .. } => FencingToken::new(wall_us).map(Reply::Granted),
-        Op::Acquire { proposal: Some(number), .. } => {
-            let reply = Box::new(Reply::Granted(*number));
-            Some(Reply::Voted { reply, last_number: Some(*number), wall_us })
+        Op::Acquire { proposal: Some(fencing_token), .. } => {
+            let reply = Box::new(Reply::Granted(*fencing_token));
+            Some(Reply::Voted { reply, last_fencing_token: Some(*fencing_token), wall_us })
         }
         Op::Release { token, .. } => Some(released(token)),
         _ => None,

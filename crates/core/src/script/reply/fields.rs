@@ -21,12 +21,12 @@ impl Fields {
                 let held = self.held(&form, token)?;
                 let ticket = Ticket::new(self.whole()?)?;
                 let position = self.count()?;
-                let last_number = self.number_or_none()?;
+                let last_fencing_token = self.fencing_token_or_none()?;
                 let spread = match self.0.as_slice() {
                     [Answer::Int(_), ..] => Some(Duration::from_millis(self.count()?)),
                     _ => None,
                 };
-                Some(Reply::Queued { held, ticket, position, last_number, spread })
+                Some(Reply::Queued { held, ticket, position, last_fencing_token, spread })
             }
             "more" => Some(Reply::More),
             form @ ("granted" | "shared") => self.granted(form, token),
@@ -38,12 +38,12 @@ impl Fields {
 
     /// A grant of the kind that the token asks for.
     fn granted(&mut self, form: &str, token: &Token) -> Option<Reply> {
-        let number = self.number()?;
+        let fencing_token = self.fencing_token()?;
         match (form, token.share()) {
-            ("granted", None) => Some(Reply::Granted(number)),
+            ("granted", None) => Some(Reply::Granted(fencing_token)),
             ("shared", Some(share)) => {
                 let slots = (0..share.permits()).map(|_| u32::try_from(self.count()?).ok());
-                Some(Reply::Shared { number, slots: slots.collect::<Option<_>>()? })
+                Some(Reply::Shared { fencing_token, slots: slots.collect::<Option<_>>()? })
             }
             _ => None,
         }
@@ -51,11 +51,11 @@ impl Fields {
 
     pub(super) fn voted(&mut self, token: &Token, waits: bool) -> Option<Reply> {
         let reply = self.acquired(token, waits)?;
-        let last_number = self.number_or_none()?;
+        let last_fencing_token = self.fencing_token_or_none()?;
         let wall_us = self.whole()?;
-        // After a grant, its number is the last number.
-        let granted = matches!(reply, Reply::Granted(number) if last_number != Some(number));
-        (!granted).then(|| Reply::Voted { reply: Box::new(reply), last_number, wall_us })
+        // After a grant, its fencing token is the last one.
+        let granted = matches!(reply, Reply::Granted(own) if last_fencing_token != Some(own));
+        (!granted).then(|| Reply::Voted { reply: Box::new(reply), last_fencing_token, wall_us })
     }
 
     pub(super) fn resumed(&mut self, token: &Token) -> Option<Reply> {
@@ -70,7 +70,7 @@ impl Fields {
 
     pub(super) fn stolen(&mut self, token: &Token) -> Option<Reply> {
         match self.text()?.as_str() {
-            "granted" => Some(Reply::Granted(self.number()?)),
+            "granted" => Some(Reply::Granted(self.fencing_token()?)),
             "cancelled" => Some(Reply::Cancelled),
             "fault" => self.fault().map(Reply::Faulty),
             form => self.held(form, token).map(Reply::Held),
@@ -80,7 +80,7 @@ impl Fields {
     pub(super) fn confirmed(&mut self, token: &Token, least: FencingToken) -> Option<Reply> {
         let wall_us = self.whole()?;
         let answer = match self.text()?.as_str() {
-            "ours" => Confirmation::Ours(self.number().filter(|number| *number >= least)?),
+            "ours" => Confirmation::Ours(self.fencing_token().filter(|ours| *ours >= least)?),
             "gone" => Confirmation::Gone,
             "fault" => Confirmation::Faulty(self.fault_of_confirmation()?),
             form => Confirmation::Other(self.held(form, token)?),
@@ -135,7 +135,7 @@ impl Fields {
             "unverified" if allow_stale => Source::Unverified,
             _ => return None,
         };
-        let last_number = self.number_or_none()?;
+        let last_fencing_token = self.fencing_token_or_none()?;
         let fault = self.fault_or_none()?;
         let waiting = self.count()?;
         let Answer::Array(entries) = self.0.next()? else { return None };
@@ -153,7 +153,7 @@ impl Fields {
             held,
             has_leader,
             shares,
-            last_number,
+            last_number: last_fencing_token,
             fault,
             waiters,
             waiting: Some(waiting),
@@ -360,11 +360,11 @@ impl Fields {
         }
     }
 
-    fn number(&mut self) -> Option<FencingToken> {
+    fn fencing_token(&mut self) -> Option<FencingToken> {
         self.bytes().and_then(|digits| FencingToken::parse(&digits))
     }
 
-    fn number_or_none(&mut self) -> Option<Option<FencingToken>> {
+    fn fencing_token_or_none(&mut self) -> Option<Option<FencingToken>> {
         let digits = self.bytes()?;
         if digits.is_empty() { Some(None) } else { FencingToken::parse(&digits).map(Some) }
     }

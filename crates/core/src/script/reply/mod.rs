@@ -79,7 +79,9 @@ pub fn read(op: &Op, request: u64, answer: Answer) -> Result<Reply, Misread> {
         Op::Acquire { token, proposal: Some(_), place, .. } => fields.voted(token, place.is_some()),
         Op::Resume { token, .. } => fields.resumed(token),
         Op::Steal { token, .. } => fields.stolen(token),
-        Op::Confirm(Confirm { token, number, .. }) => fields.confirmed(token, *number),
+        Op::Confirm(Confirm { token, fencing_token, .. }) => {
+            fields.confirmed(token, *fencing_token)
+        }
         Op::Clock | Op::Checked { .. } => fields.whole().map(|wall_us| Reply::Clock { wall_us }),
         Op::Release { token, .. } => fields.released(token),
         Op::ForceRelease(_) => fields.forced(),
@@ -102,8 +104,8 @@ pub fn read(op: &Op, request: u64, answer: Answer) -> Result<Reply, Misread> {
 fn common(op: &Op, rest: &[u8]) -> Option<Reply> {
     match (op, rest) {
         _ if op.is_of_share() => None,
-        (Op::Acquire { proposal: None, .. }, [b' ', number @ ..]) => {
-            FencingToken::parse(number).map(Reply::Granted)
+        (Op::Acquire { proposal: None, .. }, [b' ', fencing_token @ ..]) => {
+            FencingToken::parse(fencing_token).map(Reply::Granted)
         }
         (Op::Release { token, .. }, []) => Some(released(token)),
         _ => None,

@@ -20,8 +20,8 @@ fn ttl() -> Ttl {
     Ttl::new(Duration::from_secs(1)).unwrap()
 }
 
-fn number(number: u64) -> FencingToken {
-    FencingToken::new(number).unwrap()
+fn fencing_token(fencing_token: u64) -> FencingToken {
+    FencingToken::new(fencing_token).unwrap()
 }
 
 fn acquire() -> Op {
@@ -36,7 +36,7 @@ fn acquire() -> Op {
 }
 
 fn proposing() -> Op {
-    let proposal = Some(number(5));
+    let proposal = Some(fencing_token(5));
     Op::Acquire {
         key: key(),
         token: token(),
@@ -69,7 +69,7 @@ fn release() -> Op {
         entries,
         leave_tombstone: false,
         cool_down: None,
-        number: None,
+        fencing_token: None,
         timeouts: None,
     }
 }
@@ -90,7 +90,7 @@ fn ops() -> Vec<Op> {
         token: token(),
         policy: crate::Policy::default(),
         ttl: ttl(),
-        number: number(5),
+        fencing_token: fencing_token(5),
     });
     let force = Op::ForceRelease(ForceRelease {
         key: key(),
@@ -270,7 +270,8 @@ fn a_reply_that_contradicts_its_request_is_rejected() {
             &held,
         ),
         (release(), &format!("held {OURS}")),
-        // Of a grant the number is the last one; what is confirmed is at least what was asked for.
+        // Of a grant the fencing token is the last one; what is confirmed is at least what was
+        // asked for.
         (proposing(), "granted 5 6 9"),
         (proposing(), "granted 5 '' 9"),
         (
@@ -279,7 +280,7 @@ fn a_reply_that_contradicts_its_request_is_rejected() {
                 token: token(),
                 policy: crate::Policy::default(),
                 ttl: ttl(),
-                number: number(5),
+                fencing_token: fencing_token(5),
             }),
             "9 ours 4",
         ),

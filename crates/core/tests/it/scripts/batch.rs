@@ -107,8 +107,8 @@ fn the_releases_of_a_quorum_look_for_waiters_once() {
         ask(&mut node, &NAMES.map(|name| at(name, acquire(1_000))));
         let mut ops = NAMES.map(|name| at(name, release()));
         for op in &mut ops {
-            if let Op::Release { number, .. } = op {
-                *number = FencingToken::new(START_US);
+            if let Op::Release { fencing_token, .. } = op {
+                *fencing_token = FencingToken::new(START_US);
             }
         }
         assert!(ask(&mut node, &ops).iter().all(Result::is_ok), "{kind}");

@@ -1,4 +1,4 @@
-//! Fencing numbers: damaged counters, and numbers that outlive their keys.
+//! Fencing tokens: damaged counters, and fencing tokens that outlive their keys.
 
 use tenure_core::FenceFault;
 
@@ -30,7 +30,7 @@ fn an_invalid_counter_grants_nothing_and_stays_unchanged() {
         case("steal from another", token(&theirs(), 500), steal(1_000));
         case("steal what is free", nothing(), steal(1_000));
         case("acquire", nothing(), acquire(1_000));
-        // The holder keeps its number. Only an unreadable counter is an error for it.
+        // The holder keeps its fencing token. Only an unreadable counter is an error for it.
         if fault != FenceFault::Exhausted {
             case("come back", token(&ours(), 500), acquire(1_000));
             case("resume", token(&ours(), 500), resume(1_000));
@@ -70,12 +70,13 @@ fn a_number_outlives_its_lease() {
         let mut node = Node::start(kind);
         let day = u64::try_from(DAY).unwrap();
         assert_eq!(node.ask(&acquire(1_000)), Ok(granted(NOW)), "{kind}");
-        // The lock exists until its expiry, and is gone a millisecond later. The number remains.
+        // The lock exists until its expiry, and is gone a millisecond later. The fencing token
+        // remains.
         node.set_clock(NOW + 1_000_000);
         assert_eq!(node.read_keys(&[lock()]).0, [token(&ours(), 0), fence(NOW, DAY)], "{kind}");
         node.set_clock(NOW + 1_001_000);
         assert_eq!(node.read_keys(&[lock()]).0, [nothing(), fence(NOW, DAY - 1)], "{kind}");
-        // The number expires a day after the lease, and nothing remains.
+        // The fencing token expires a day after the lease, and nothing remains.
         node.set_clock(NOW + 1_000_000 + day * 1_000);
         assert_eq!(node.read_keys(&[lock()]), (vec![nothing(), fence(NOW, 0)], 1), "{kind}");
         node.set_clock(NOW + 1_001_000 + day * 1_000);
@@ -87,13 +88,13 @@ fn a_number_outlives_its_lease() {
 fn numbers_grow_whatever_keys_are_lost() {
     for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
-        let mut last = number(0);
+        let mut last = fencing_token(0);
         let mut next = |node: &mut Node, what: &str| {
-            let Ok(Reply::Granted(number)) = node.ask(&acquire(1_000)) else {
+            let Ok(Reply::Granted(fencing_token)) = node.ask(&acquire(1_000)) else {
                 panic!("{kind}: {what}: not granted");
             };
-            assert!(number > last, "{kind}: {what}: {number} after {last}");
-            last = number;
+            assert!(fencing_token > last, "{kind}: {what}: {fencing_token} after {last}");
+            last = fencing_token;
         };
         next(&mut node, "the first");
         node.cmd(&[b"DEL", lock().as_bytes()]);
@@ -105,7 +106,7 @@ fn numbers_grow_whatever_keys_are_lost() {
         node.ask(&release()).unwrap();
         node.set_clock(NOW - 3_600_000_000);
         next(&mut node, "the clock was stepped back by an hour");
-        // The counter is lost: the clock alone makes the next number larger.
+        // The counter is lost: the clock alone makes the next fencing token larger.
         node.set_clock(NOW + 2_001_000);
         node.cmd(&["FLUSHALL"]);
         next(&mut node, "the server was flushed");

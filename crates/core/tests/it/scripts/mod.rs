@@ -133,8 +133,8 @@ fn release() -> Op {
     release_under(None)
 }
 
-/// The release of a lease on several nodes contains its number.
-fn release_under(number: Option<FencingToken>) -> Op {
+/// The release of a lease on several nodes contains its fencing token.
+fn release_under(fencing_token: Option<FencingToken>) -> Op {
     let entries = Vec::new();
     let leave_tombstone = false;
     Op::Release {
@@ -144,7 +144,7 @@ fn release_under(number: Option<FencingToken>) -> Op {
         entries,
         leave_tombstone,
         cool_down: None,
-        number,
+        fencing_token,
         timeouts: None,
     }
 }
@@ -157,8 +157,8 @@ fn inspect() -> Op {
     Op::Inspect(Inspect { key: lock(), allow_stale: false })
 }
 
-fn number(number: u64) -> FencingToken {
-    FencingToken::new(number).unwrap()
+fn fencing_token(fencing_token: u64) -> FencingToken {
+    FencingToken::new(fencing_token).unwrap()
 }
 
 /// The lock is released, and nobody waits.
@@ -167,7 +167,7 @@ fn released(release: Release) -> Reply {
 }
 
 fn granted(n: u64) -> Reply {
-    Reply::Granted(number(n))
+    Reply::Granted(fencing_token(n))
 }
 
 fn held(holder: Holder, ms: Option<u64>) -> Held {
@@ -207,16 +207,16 @@ fn token(token: &Token, pttl: i64) -> Seen {
     text(token.as_bytes(), pttl)
 }
 
-/// A number at the fence key.
-fn fence(number: u64, pttl: i64) -> Seen {
-    text(number.to_string(), pttl)
+/// A fencing token at the fence key.
+fn fence(fencing_token: u64, pttl: i64) -> Seen {
+    text(fencing_token.to_string(), pttl)
 }
 
-/// A number that was just written for a lock with this TTL. It stays for a day after the lock has
-/// ended, and after the clock has passed it.
-fn new_fence(number: u64, ttl_ms: i64) -> Seen {
-    let ahead_ms = i64::try_from(number.saturating_sub(NOW).div_ceil(1_000)).unwrap();
-    fence(number, DAY + ttl_ms.max(ahead_ms))
+/// A fencing token that was just written for a lock with this TTL. It stays for a day after the
+/// lock has ended, and after the clock has passed it.
+fn new_fence(fencing_token: u64, ttl_ms: i64) -> Seen {
+    let ahead_ms = i64::try_from(fencing_token.saturating_sub(NOW).div_ceil(1_000)).unwrap();
+    fence(fencing_token, DAY + ttl_ms.max(ahead_ms))
 }
 
 /// A value that is not a string.
@@ -232,7 +232,7 @@ const POLICY: Policy = Policy {
 };
 /// The PTTL of a key that never expires.
 const NO_END: i64 = -1;
-/// The number of a first grant: the time on the clock.
+/// The fencing token of a first grant: the time on the clock.
 const NOW: u64 = START_US;
 /// How much longer than the lease the fence key lives.
 const DAY: i64 = 86_400_000;

@@ -32,7 +32,7 @@ fn notifications(raw: &mut Raw) -> usize {
 }
 
 fn release_of_lease() -> Op {
-    release_under(Some(number(7)))
+    release_under(Some(fencing_token(7)))
 }
 
 #[test]

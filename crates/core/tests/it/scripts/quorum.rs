@@ -1,12 +1,12 @@
-//! What scripts do only on several nodes: proposals, confirmations, a release with its number, the
-//! clock.
+//! What scripts do only on several nodes: proposals, confirmations, a release with its fencing
+//! token, the clock.
 
 use tenure_core::{Confirm, Confirmation, FenceFault};
 
 use super::*;
 
 fn propose(ms: u64, n: u64) -> Op {
-    let proposal = Some(number(n));
+    let proposal = Some(fencing_token(n));
     Op::Acquire { key: lock(), token: ours(), policy: POLICY, ttl: ttl(ms), proposal, place: None }
 }
 
@@ -16,16 +16,20 @@ fn confirm(n: u64) -> Op {
         token: ours(),
         policy: POLICY,
         ttl: ttl(1_000),
-        number: number(n),
+        fencing_token: fencing_token(n),
     })
 }
 
 fn release_at(n: u64) -> Op {
-    release_under(Some(number(n)))
+    release_under(Some(fencing_token(n)))
 }
 
 fn voted(reply: Reply, last: Option<u64>) -> Reply {
-    Reply::Voted { reply: Box::new(reply), last_number: last.map(number), wall_us: NOW }
+    Reply::Voted {
+        reply: Box::new(reply),
+        last_fencing_token: last.map(fencing_token),
+        wall_us: NOW,
+    }
 }
 
 fn confirmed(answer: Confirmation) -> Reply {
@@ -63,7 +67,7 @@ fn a_proposal_replaces_the_clock() {
     ]);
 }
 
-/// A refusal contains the last number, so that the next proposal is larger.
+/// A refusal contains the last fencing token, so that the next proposal is larger.
 #[test]
 fn every_reply_to_a_proposal_has_the_last_number_and_the_clock() {
     let same =
@@ -99,7 +103,7 @@ fn every_reply_to_a_proposal_has_the_last_number_and_the_clock() {
 
 #[test]
 fn confirm_raises_the_number_only_while_its_token_holds_the_lock() {
-    let ours_at = |n| confirmed(Confirmation::Ours(number(n)));
+    let ours_at = |n| confirmed(Confirmation::Ours(fencing_token(n)));
     let row = |name, before: [Seen; 2], reply, after| Case(name, before, confirm(7), reply, after);
     let same = |name, keys: [Seen; 2], answer| row(name, keys.clone(), confirmed(answer), keys);
     let mine = || token(&ours(), 400);
@@ -188,14 +192,14 @@ fn a_number_far_ahead_is_neither_confirmed_nor_stored_by_a_release() {
             "confirm at the bound",
             kept(),
             far - 1,
-            Confirmation::Ours(number(far - 1)),
+            Confirmation::Ours(fencing_token(far - 1)),
             new_fence(far - 1, 1_000),
         ),
         confirm_row(
             "its own numbers are ahead",
             fence(NOW + 5, 500),
             far + 4,
-            Confirmation::Ours(number(far + 4)),
+            Confirmation::Ours(fencing_token(far + 4)),
             new_fence(far + 4, 1_000),
         ),
         confirm_row(
@@ -228,8 +232,8 @@ fn the_clock_is_reported_exactly() {
     }
 }
 
-/// Two nodes that chose different numbers for an attempt choose the same number next, in one round
-/// trip.
+/// Two nodes that chose different fencing tokens for an attempt choose the same fencing token next,
+/// in one round trip.
 #[test]
 fn a_confirmation_or_a_release_makes_the_nodes_agree() {
     for kind in ServerKind::ALL {
@@ -239,7 +243,7 @@ fn a_confirmation_or_a_release_makes_the_nodes_agree() {
         let replies = nodes.each_mut().map(|node| node.ask(&propose(1_000, NOW)));
         assert_eq!(replies, [NOW + 4, NOW + 9].map(|n| Ok(voted(granted(n), Some(n)))), "{kind}");
         let replies = nodes.each_mut().map(|node| node.ask(&confirm(NOW + 9)));
-        let agreed = || Ok(confirmed(Confirmation::Ours(number(NOW + 9))));
+        let agreed = || Ok(confirmed(Confirmation::Ours(fencing_token(NOW + 9))));
         assert_eq!(replies, [agreed(), agreed()], "{kind}");
         let replies = nodes.each_mut().map(|node| node.ask(&release_at(NOW + 9)));
         assert_eq!(replies.map(|replies| replies.is_ok()), [true; 2], "{kind}");

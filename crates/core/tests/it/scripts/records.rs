@@ -17,13 +17,13 @@ fn read(name: &RecordName) -> Op {
 }
 
 fn record() -> JobRecord {
-    JobRecord::started(number(7), 3, 1, HolderLabel::new("alice/1").unwrap())
+    JobRecord::started(fencing_token(7), 3, 1, HolderLabel::new("alice/1").unwrap())
 }
 
 /// The record of another run, which is longer than any without a calendar.
 fn by_calendar() -> JobRecord {
     let mut record = record();
-    record.number = number(6);
+    record.number = fencing_token(6);
     record.calendar = Some(RecordedCalendar::new(&"1".repeat(512), "Asia/Kolkata", NOW).into());
     record
 }

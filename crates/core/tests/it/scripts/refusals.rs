@@ -41,7 +41,7 @@ fn an_invalid_ttl_is_refused_by_the_script() {
             assert!(matches!(answers[0], RenewalAnswer::Refused(_)), "{kind}: {ttl:?}");
             assert_eq!(answers[1], RenewalAnswer::Renewed, "{kind}: {ttl:?}");
         }
-        // For a free lock, `SET` refuses them. That uses up a number, but leaves no lock.
+        // For a free lock, `SET` refuses them. That uses up a fencing token, but leaves no lock.
         for ttl in invalid {
             node.reset();
             let command = with_ttl(&node, &acquire(10), ttl);
@@ -235,7 +235,7 @@ fn confirm() -> Op {
         token: ours(),
         policy: POLICY,
         ttl: ttl(1_000),
-        number: number(9),
+        fencing_token: fencing_token(9),
     })
 }
 

@@ -50,8 +50,8 @@ fn force_release_deletes_any_lock_and_leaves_data_alone_unless_asked() {
 
 #[test]
 fn inspect_reports_and_changes_nothing() {
-    let row = |name, keys: [Seen; 2], held, last_number: Option<u64>| {
-        let last_number = last_number.map(number);
+    let row = |name, keys: [Seen; 2], held, last_fencing_token: Option<u64>| {
+        let last_fencing_token = last_fencing_token.map(fencing_token);
         let fault = match &keys[1] {
             seen if *seen == text("x", 500) => Some(FenceFault::Value),
             seen if *seen == hash(500) => Some(FenceFault::Type),
@@ -59,7 +59,8 @@ fn inspect_reports_and_changes_nothing() {
             _ => None,
         };
         let mut inspection = tenure_core::wire::inspection(NOW, Source::Primary);
-        (inspection.held, inspection.last_number, inspection.fault) = (held, last_number, fault);
+        (inspection.held, inspection.last_number, inspection.fault) =
+            (held, last_fencing_token, fault);
         inspection.waiting = Some(0);
         Case(name, keys.clone(), inspect(), Reply::Inspected(inspection), keys)
     };

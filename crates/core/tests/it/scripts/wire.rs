@@ -100,7 +100,7 @@ fn keys_and_tokens_of_any_bytes_round_trip() {
                     entries: Vec::new(),
                     leave_tombstone: false,
                     cool_down: None,
-                    number: None,
+                    fencing_token: None,
                     timeouts: None,
                 };
                 assert_eq!(node.ask(&release), Ok(expected), "{kind}");

@@ -67,8 +67,8 @@ pub(crate) enum Move {
     ToEndOfShare(LockKey, i64),
     /// To this many milliseconds after the oldest tombstone of a lock becomes old.
     ToOld(LockKey, i64),
-    /// To this many microseconds after the time that equals the last number.
-    ToLastNumber(i64),
+    /// To this many microseconds after the time that equals the last fencing token.
+    ToLastFencingToken(i64),
 }
 
 /// One of the keys of a lock.
@@ -196,7 +196,7 @@ fn set_policy(op: &mut Op, new: Policy) {
 }
 
 fn op() -> impl Strategy<Value = Op> {
-    let proposal = weighted(0.4, number());
+    let proposal = weighted(0.4, fencing_token());
     let acquire = (lock(), token(), ttl(), proposal).prop_map(|(key, token, ttl, proposal)| {
         Op::Acquire { key, token, policy: Policy::default(), ttl, proposal, place: None }
     });
@@ -224,17 +224,18 @@ fn confirm() -> impl Strategy<Value = Op> {
     let key = locks().remove(0);
     let by = tokens().remove(0);
     let whose = prop_oneof![(lock(), token()), Just((key, by))];
-    // No grant has the number 0.
-    let number = number().prop_map(|number| FencingToken::new(number.get().max(1)).unwrap());
-    let confirm = (whose, ttl(), number).prop_map(|((key, token), ttl, number)| {
-        Op::Confirm(Confirm { key, token, policy: Policy::default(), ttl, number })
+    // No grant has the fencing token 0.
+    let fencing_token = fencing_token()
+        .prop_map(|fencing_token| FencingToken::new(fencing_token.get().max(1)).unwrap());
+    let confirm = (whose, ttl(), fencing_token).prop_map(|((key, token), ttl, fencing_token)| {
+        Op::Confirm(Confirm { key, token, policy: Policy::default(), ttl, fencing_token })
     });
     prop_oneof![9 => confirm, 1 => Just(Op::Clock)]
 }
 
 fn renewal() -> impl Strategy<Value = RenewRequest> {
-    (lock(), token(), ttl(), any::<bool>()).prop_map(|(key, token, ttl, keeps_number)| {
-        RenewRequest { key, token, ttl, retention: keeps_number.then_some(Retention::DAY) }
+    (lock(), token(), ttl(), any::<bool>()).prop_map(|(key, token, ttl, keeps_fencing_token)| {
+        RenewRequest { key, token, ttl, retention: keeps_fencing_token.then_some(Retention::DAY) }
     })
 }
 
@@ -264,18 +265,19 @@ fn ttl() -> impl Strategy<Value = Ttl> + Clone {
     ms.prop_map(|ms| Ttl::new(Duration::from_millis(ms)).unwrap())
 }
 
-/// Numbers near the initial time, at both ends, and at the limits of what a client may propose.
-fn number() -> impl Strategy<Value = FencingToken> + Clone {
+/// Fencing tokens near the initial time, at both ends, and at the limits of what a client may
+/// propose.
+fn fencing_token() -> impl Strategy<Value = FencingToken> + Clone {
     const HOUR_US: u64 = 3_600_000_000;
     let last = FencingToken::MAX.get();
-    let number = prop_oneof![
+    let fencing_token = prop_oneof![
         4 => START_US - 1..START_US + 3,
         2 => START_US..START_US + 40_000_000,
         1 => START_US + HOUR_US - 1..START_US + HOUR_US + 2,
         1 => START_US - HOUR_US - 1..START_US - HOUR_US + 2,
         1 => select(vec![0, 1, START_US + 2 * HOUR_US, last - 1, last]),
     ];
-    number.prop_map(|number| FencingToken::new(number).unwrap())
+    fencing_token.prop_map(|fencing_token| FencingToken::new(fencing_token).unwrap())
 }
 
 fn clock() -> impl Strategy<Value = Move> {
@@ -289,7 +291,7 @@ fn clock() -> impl Strategy<Value = Move> {
         2 => select(back).prop_map(Move::By),
         5 => (lock(), part, -1..=1_i64).prop_map(|(key, part, ms)| Move::ToEnd(key, part, ms)),
         2 => (lock(), -1..=1_i64).prop_map(|(key, ms)| Move::ToOld(key, ms)),
-        1 => (-2..=1_i64).prop_map(Move::ToLastNumber),
+        1 => (-2..=1_i64).prop_map(Move::ToLastFencingToken),
     ]
 }
 

@@ -12,8 +12,8 @@ use tenure_core::{
 };
 
 use super::{
-    DRAWS, DRAWS_MS, Move, OVERLOAD, Part, Scored, Step, TOMBSTONES, WASTED, Write, clock, locks,
-    number, queue, with_policies, write,
+    DRAWS, DRAWS_MS, Move, OVERLOAD, Part, Scored, Step, TOMBSTONES, WASTED, Write, clock,
+    fencing_token, locks, queue, with_policies, write,
 };
 use crate::listeners::connections;
 use crate::node::START_US;
@@ -63,13 +63,15 @@ fn acquire() -> impl Strategy<Value = Op> {
             Place { entry, ticket, lead, previous: None, suspect: None }
         },
     );
-    (token(), weighted(0.05, number()), place).prop_map(|(token, proposal, place)| Op::Acquire {
-        key: locks().remove(0),
-        proposal: proposal.filter(|_| token.share().is_none()),
-        token,
-        policy: Policy::default(),
-        ttl: Ttl::new(Duration::from_secs(30)).unwrap(),
-        place: Some(place),
+    (token(), weighted(0.05, fencing_token()), place).prop_map(|(token, proposal, place)| {
+        Op::Acquire {
+            key: locks().remove(0),
+            proposal: proposal.filter(|_| token.share().is_none()),
+            token,
+            policy: Policy::default(),
+            ttl: Ttl::new(Duration::from_secs(30)).unwrap(),
+            place: Some(place),
+        }
     })
 }
 
@@ -85,7 +87,7 @@ fn release() -> impl Strategy<Value = Op> {
             entries: entry.into_iter().collect(),
             leave_tombstone,
             cool_down: None,
-            number: None,
+            fencing_token: None,
             timeouts,
         },
     )

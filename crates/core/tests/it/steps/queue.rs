@@ -12,8 +12,8 @@ use tenure_core::{
 };
 
 use super::{
-    FIRST_TICKET, Listen, Move, OTHERS, Part, Scored, Step, TOMBSTONE_MS, TOMBSTONES, Write, locks,
-    number, tokens, ttl, write,
+    FIRST_TICKET, Listen, Move, OTHERS, Part, Scored, Step, TOMBSTONE_MS, TOMBSTONES, Write,
+    fencing_token, locks, tokens, ttl, write,
 };
 use crate::listeners::{LINES, channels, connections};
 use crate::node::START_US;
@@ -80,7 +80,7 @@ fn token() -> impl Strategy<Value = Token> + Clone {
 }
 
 fn join() -> impl Strategy<Value = Op> {
-    (lock(), token(), ttl(), weighted(0.1, number()), place()).prop_map(
+    (lock(), token(), ttl(), weighted(0.1, fencing_token()), place()).prop_map(
         |(key, token, ttl, proposal, place)| Op::Acquire {
             key,
             token,
@@ -104,16 +104,25 @@ pub(super) fn release() -> impl Strategy<Value = Op> {
     let leave_tombstone = prop_oneof![4 => Just(false), 1 => Just(true)];
     let cool_down = (token(), 1_u64..2_000).prop_map(|(token, ms)| CoolDown { token, ms });
     let cool_down = weighted(0.1, cool_down);
-    (lock(), token(), vec(entry(), 0..=3), leave_tombstone, cool_down, weighted(0.3, number()))
-        .prop_map(|(key, token, entries, leave_tombstone, cool_down, number)| Op::Release {
-            key,
-            token,
-            policy: Policy::default(),
-            entries,
-            leave_tombstone,
-            cool_down,
-            number,
-            timeouts: None,
+    (
+        lock(),
+        token(),
+        vec(entry(), 0..=3),
+        leave_tombstone,
+        cool_down,
+        weighted(0.3, fencing_token()),
+    )
+        .prop_map(|(key, token, entries, leave_tombstone, cool_down, fencing_token)| {
+            Op::Release {
+                key,
+                token,
+                policy: Policy::default(),
+                entries,
+                leave_tombstone,
+                cool_down,
+                fencing_token,
+                timeouts: None,
+            }
         })
 }
 

@@ -52,7 +52,7 @@ pub(crate) fn busy_sequences() -> impl Strategy<Value = Vec<Step>> {
         3 => (-1..=1_i64).prop_map(|ms| Step::Clock(Move::ToEndOfShare(lock(), ms))).boxed(),
         1 => queue::listen().boxed(),
     ];
-    // A short cut needs a clock that has passed the last number.
+    // A short cut needs a clock that has passed the last fencing token.
     let timed = (1..2_000_i64, step).prop_map(|(us, step)| [step, Step::Clock(Move::By(us))]);
     with_policies(vec(timed, 4..=32).prop_map(|steps| steps.concat()))
 }
@@ -116,7 +116,7 @@ fn release(token: impl Strategy<Value = Token>) -> impl Strategy<Value = Op> {
             entries,
             leave_tombstone,
             cool_down: None,
-            number: None,
+            fencing_token: None,
             timeouts: None,
         },
     )
@@ -124,8 +124,8 @@ fn release(token: impl Strategy<Value = Token>) -> impl Strategy<Value = Op> {
 
 /// The shares of one renewal have one retention, or none.
 fn renew() -> impl Strategy<Value = Op> {
-    (vec((share(), ttl()), 1..=4), any::<bool>()).prop_map(|(shares, keeps_number)| {
-        let retention = keeps_number.then_some(Retention::DAY);
+    (vec((share(), ttl()), 1..=4), any::<bool>()).prop_map(|(shares, keeps_fencing_token)| {
+        let retention = keeps_fencing_token.then_some(Retention::DAY);
         let request = |(token, ttl)| RenewRequest { key: lock(), token, ttl, retention };
         Op::Renew(shares.into_iter().map(request).collect())
     })

@@ -121,7 +121,7 @@ pub(in crate::engine) fn merge_inspections(
     // Every node of the majority knows the holder's fencing token. A larger one comes from a node
     // without it.
     let rank = if holder.is_some() { quorum.needed() } else { 1 };
-    let last_number =
+    let last_fencing_token =
         counters.len().checked_sub(rank).and_then(|index| counters.get(index).copied().flatten());
     // The median clock, so that one wrong clock of three does not distort ages.
     let mut clocks: Vec<_> = inspections.iter().map(wire::wall_us).collect();
@@ -130,7 +130,7 @@ pub(in crate::engine) fn merge_inspections(
     let mut inspection = wire::inspection(wall_us, source);
     inspection.has_leader = held.is_some() && inspections.iter().any(|one| one.has_leader);
     inspection.held = held;
-    inspection.last_number = last_number;
+    inspection.last_number = last_fencing_token;
     inspection.fault = fault;
     Some(inspection)
 }

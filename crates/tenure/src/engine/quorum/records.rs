@@ -133,9 +133,9 @@ mod tests {
     use super::*;
     use crate::error::NodeErrorKind;
 
-    fn record(number: u64) -> JobRecord {
-        let number = FencingToken::new(number).unwrap();
-        JobRecord::started(number, 7, 1, HolderLabel::default())
+    fn record(fencing_token: u64) -> JobRecord {
+        let fencing_token = FencingToken::new(fencing_token).unwrap();
+        JobRecord::started(fencing_token, 7, 1, HolderLabel::default())
     }
 
     fn answer(record: Option<JobRecord>, wall_us: u64) -> NodeAnswer {

@@ -23,7 +23,7 @@ pub(super) struct Refusers(Vec<Option<Refuser>>);
 struct Refuser {
     holder: Holder,
     /// Tells the attempts of one client apart.
-    last_number: Option<FencingToken>,
+    last_fencing_token: Option<FencingToken>,
     since: Timestamp,
 }
 
@@ -33,11 +33,13 @@ impl Refusers {
         self.0.resize_with(attempt.node_states().len(), || None);
         let mut newest = Timestamp::default();
         for (known, state) in self.0.iter_mut().zip(attempt.node_states()) {
-            let Some(Vote::Refused { held, last_number }) = state.vote() else { continue };
-            known.take_if(|it| it.holder != held.holder || it.last_number != *last_number);
+            let Some(Vote::Refused { held, last_fencing_token }) = state.vote() else { continue };
+            known.take_if(|it| {
+                it.holder != held.holder || it.last_fencing_token != *last_fencing_token
+            });
             let refuser = known.get_or_insert_with(|| Refuser {
                 holder: held.holder.clone(),
-                last_number: *last_number,
+                last_fencing_token: *last_fencing_token,
                 since: attempt.sent(),
             });
             newest = newest.max(refuser.since);
@@ -46,7 +48,7 @@ impl Refusers {
     }
 
     /// Whether keys that are too old for votes rule out a majority. A holder's keys can look like a
-    /// split, since a late grant may have a larger number than the lease.
+    /// split, since a late grant may have a larger fencing token than the lease.
     pub(super) fn are_lasting(&mut self, attempt: &Attempt) -> bool {
         matches!(attempt.outcome(), Some(Outcome::Held(_))) && self.record(attempt) > LONGEST_VOTE
     }

@@ -170,7 +170,7 @@ impl QuorumProtocol {
                 token: entry.cell.token().clone(),
                 policy: entry.policy,
                 ttl: entry.lease.ttl(),
-                number: fencing_token,
+                fencing_token,
             })
         });
         let Some(confirm) = confirm.flatten() else { return };

@@ -332,13 +332,13 @@ impl<'a> Round<'a> {
     fn read_ballot(&self, id: NodeId, ballot: Ballot) -> (Vote, Option<NodeError>) {
         let Ballot { answer, counter } = ballot;
         let error = counter.and_then(|it| self.voters.counter_error(id, it.last, it.wall_us));
-        let last_number = counter.and_then(|counter| counter.last);
+        let last_fencing_token = counter.and_then(|counter| counter.last);
         let failure = match answer {
             Ok(AcquireAnswer::Granted { fencing_token, .. }) => {
                 return (Vote::Granted(fencing_token), error);
             }
             Ok(AcquireAnswer::Held(held) | AcquireAnswer::Queued { held, .. }) => {
-                return (Vote::Refused { held, last_number }, error);
+                return (Vote::Refused { held, last_fencing_token }, error);
             }
             Ok(AcquireAnswer::More) => ops::still_cleaning(&**self.voters.get(id)),
             // Only a resumption finds a lock free without taking it.
@@ -429,7 +429,7 @@ impl<'a> Round<'a> {
         for (id_of_node, node) in (0..).map(NodeId).zip(requests) {
             if let Some(fencing_token) = node.granted_while_ineligible {
                 protocol.handle_late_grant(id, id_of_node, fencing_token, true);
-            } else if let Some(fencing_token) = attempt.number(id_of_node) {
+            } else if let Some(fencing_token) = attempt.fencing_token(id_of_node) {
                 protocol.raise_counter(id, id_of_node, fencing_token);
             }
         }

@@ -143,7 +143,7 @@ impl Client {
 
 fn vote(answer: &str) -> Vote {
     match answer {
-        "taken" => Vote::Refused { held: rival(), last_number: None },
+        "taken" => Vote::Refused { held: rival(), last_fencing_token: None },
         "unknown" => Vote::Unknown,
         digits => Vote::Granted(token(digits)),
     }

@@ -236,8 +236,13 @@ impl<'a> Call<'a> {
     }
 
     /// The record of the start of a run.
-    pub(super) fn start(&self, due: &Due, number: FencingToken, holder: HolderLabel) -> JobRecord {
-        let mut record = JobRecord::started(number, due.period, due.attempt, holder);
+    pub(super) fn start(
+        &self,
+        due: &Due,
+        fencing_token: FencingToken,
+        holder: HolderLabel,
+    ) -> JobRecord {
+        let mut record = JobRecord::started(fencing_token, due.period, due.attempt, holder);
         record.calendar = match &due.kept {
             Some(kept) => kept.recorded.clone(),
             None => self.period.recorded_calendar(due.period).map(Arc::new),
@@ -257,7 +262,7 @@ fn result_of(record: &JobRecord) -> Option<JobRecord> {
 }
 
 /// What replaces the start of a run that did not begin after all, and so does not count as an
-/// attempt. A forced run puts the earlier result back, under its own number, which is newer.
+/// attempt. A forced run puts the earlier result back, under its own fencing token, which is newer.
 pub(super) fn withdrawn(start: &JobRecord, overridden: Option<&JobRecord>) -> JobRecord {
     let mut record = overridden.unwrap_or(start).clone();
     record.number = start.number;

@@ -33,7 +33,7 @@ pub struct PastRun {
     pub state: JobState,
     /// Who ran it.
     pub holder: HolderLabel,
-    /// How long ago it began, by the server's clock; `None` if the number is not a time.
+    /// How long ago it began, by the server's clock; `None` if the fencing token is not a time.
     pub began_ago: Option<Duration>,
     /// How long until the job is due again, if the server's clock was set back by more than a
     /// period since this run. `None` if it was not, and for [`Lock::last_run`].

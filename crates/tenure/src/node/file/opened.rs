@@ -13,7 +13,7 @@ use super::{
     old_waiter,
     place::{self, Identity, Unfit},
     sockets::{OwnSocket, Sockets},
-    synced::{Numbers, Synced},
+    synced::{FencingTokenRange, Synced},
     table::{self, Fault, StoredTable},
     turn::Turns,
 };
@@ -33,8 +33,8 @@ pub(super) struct Opened {
     /// This client's socket, from the first time it waits.
     own_socket: Option<OwnSocket>,
     synced: Synced,
-    /// The range of numbers when this client last read it. `None` before its first op.
-    numbers: Option<Numbers>,
+    /// The range of fencing tokens when this client last read it. `None` before its first op.
+    fencing_tokens: Option<FencingTokenRange>,
     /// Whether a transaction has succeeded, so that the settings and the tables exist.
     is_ready: bool,
 }
@@ -73,7 +73,7 @@ impl Opened {
             turns,
             sockets,
             own_socket: None,
-            numbers: None,
+            fencing_tokens: None,
             is_ready: false,
         })
     }
@@ -109,16 +109,16 @@ impl Opened {
     /// `patience` for other processes.
     pub(super) fn apply(&mut self, op: &Op, patience: Duration) -> Result<Reply, Fault> {
         self.connection.busy_timeout(patience)?;
-        let mut numbers = match self.numbers {
-            Some(numbers) => numbers,
+        let mut fencing_tokens = match self.fencing_tokens {
+            Some(fencing_tokens) => fencing_tokens,
             None => self.enter_boot()?,
         };
         let mut reply = loop {
-            self.numbers = Some(numbers);
-            match self.transact(op, numbers)? {
+            self.fencing_tokens = Some(fencing_tokens);
+            match self.transact(op, fencing_tokens)? {
                 Outcome::Committed(reply) => break reply,
-                Outcome::AboveCeiling(number) => {
-                    numbers = self.synced.reserve(self.boot.id(), number)?;
+                Outcome::AboveCeiling(fencing_token) => {
+                    fencing_tokens = self.synced.reserve(self.boot.id(), fencing_token)?;
                 }
             }
         };
@@ -173,15 +173,15 @@ impl Opened {
         Ok(())
     }
 
-    /// Checks the file if the host has rebooted, and reads the range of numbers.
-    fn enter_boot(&mut self) -> Result<Numbers, Fault> {
+    /// Checks the file if the host has rebooted, and reads the range of fencing tokens.
+    fn enter_boot(&mut self) -> Result<FencingTokenRange, Fault> {
         let Self { connection, boot, turns, synced, .. } = self;
         let recover = || {
             let _turn = turns.take()?;
             table::recover(connection, boot)
         };
-        if let Some(numbers) = synced.enter_boot(boot, recover)? {
-            return Ok(numbers);
+        if let Some(fencing_tokens) = synced.enter_boot(boot, recover)? {
+            return Ok(fencing_tokens);
         }
         // Nothing is created beside a file that is no store.
         let turn = turns.take()?;
@@ -190,7 +190,7 @@ impl Opened {
         synced.reserve(boot.id(), boot.time().wall_us)
     }
 
-    fn transact(&mut self, op: &Op, numbers: Numbers) -> Result<Outcome, Fault> {
+    fn transact(&mut self, op: &Op, fencing_tokens: FencingTokenRange) -> Result<Outcome, Fault> {
         let _turn = self.turns.take()?;
         let probe = self.sockets.probe();
         let present = |channel: &Channel| probe.is_there(channel);
@@ -208,12 +208,12 @@ impl Opened {
             at: self.boot.time(),
             present: &present,
             wrote: Cell::new(false),
-            floor: numbers.floor,
+            floor: fencing_tokens.floor,
             granted: Cell::new(0),
         };
         table.check_mode()?;
         let (reply, notifications) = carry_out(op, &table)?;
-        if table.granted.get() > numbers.ceiling {
+        if table.granted.get() > fencing_tokens.ceiling {
             return Ok(Outcome::AboveCeiling(table.granted.get()));
         }
         // Others wait for a release, and it rarely adds a row.
@@ -230,7 +230,7 @@ impl Opened {
 /// How the transaction of an op ended.
 enum Outcome {
     Committed(Reply),
-    /// It was rolled back, since it would have granted this number.
+    /// It was rolled back, since it would have granted this fencing token.
     AboveCeiling(u64),
 }
 
@@ -245,7 +245,7 @@ fn carry_out(op: &Op, table: &StoredTable<'_>) -> Result<(Reply, Vec<Notificatio
         }
         Op::Renew(leases) => {
             // Shares are renewed for one lock at a time. The waiters that this admits get their
-            // numbers when they confirm.
+            // fencing tokens when they confirm.
             if op.is_of_share()
                 && let Some(key) = op.first_key()
             {
@@ -286,7 +286,7 @@ fn carry_out(op: &Op, table: &StoredTable<'_>) -> Result<(Reply, Vec<Notificatio
             row.forget_absent(&|channel| (table.present)(channel) || old_waiter::is_alive(channel));
             row.apply(at, table.present, op)
         })?,
-        // An exclusive lease keeps its number, and a share gets a new one.
+        // An exclusive lease keeps its fencing token, and a share gets a new one.
         Op::Resume { key, .. } if !op.is_of_share() => {
             table.with(key, |row| row.apply(at, table.present, op))?
         }

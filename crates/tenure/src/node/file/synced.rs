@@ -1,4 +1,4 @@
-//! What must outlive a power loss: the records of runs, and a ceiling above all fencing numbers.
+//! What must outlive a power loss: the records of runs, and a ceiling above all fencing tokens.
 //!
 //! The table of locks is never synced. That would cost five syncs for each grant, renewal and
 //! release, during which no other process could use the store, and a disk that is busy with the job
@@ -33,12 +33,12 @@ pub(super) struct Synced {
     directory: PathBuf,
 }
 
-/// The range of the fencing numbers of one boot.
+/// The range of the fencing tokens of one boot.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Numbers {
-    /// No number of an earlier boot was larger.
+pub(super) struct FencingTokenRange {
+    /// No fencing token of an earlier boot was larger.
     pub(super) floor: u64,
-    /// No larger number is granted until a higher ceiling is on the disk.
+    /// No larger fencing token is granted until a higher ceiling is on the disk.
     pub(super) ceiling: u64,
 }
 
@@ -58,39 +58,51 @@ impl Synced {
         &self,
         boot: &Boot,
         recover: impl FnOnce() -> Result<u64, Fault>,
-    ) -> Result<Option<Numbers>, Fault> {
+    ) -> Result<Option<FencingTokenRange>, Fault> {
         if !self.exists() {
             return Ok(None);
         }
         // Its faults are those of the table of locks.
         let mut unrecovered = None;
-        let numbers = self.transact(|transaction| {
-            let Some((written_in, numbers)) = read_numbers(transaction)? else { return Ok(None) };
+        let fencing_tokens = self.transact(|transaction| {
+            let Some((written_in, fencing_tokens)) = read_fencing_tokens(transaction)? else {
+                return Ok(None);
+            };
             if written_in == boot.id() {
-                return Ok(Some(numbers));
+                return Ok(Some(fencing_tokens));
             }
             let floor = match recover() {
-                Ok(largest) => numbers.ceiling.max(largest),
+                Ok(largest) => fencing_tokens.ceiling.max(largest),
                 Err(fault) => {
                     unrecovered = Some(fault);
                     return Ok(None);
                 }
             };
             let ceiling = floor.max(boot.time().wall_us) + RESERVED_US;
-            write_numbers(transaction, boot.id(), Numbers { floor, ceiling }).map(Some)
+            write_fencing_tokens(transaction, boot.id(), FencingTokenRange { floor, ceiling })
+                .map(Some)
         })?;
-        unrecovered.map_or(Ok(numbers), Err)
+        unrecovered.map_or(Ok(fencing_tokens), Err)
     }
 
-    /// Makes sure that the ceiling on the disk is not below this number.
-    pub(super) fn reserve(&self, boot: &str, number: u64) -> Result<Numbers, Fault> {
+    /// Makes sure that the ceiling on the disk is not below this fencing token.
+    pub(super) fn reserve(
+        &self,
+        boot: &str,
+        fencing_token: u64,
+    ) -> Result<FencingTokenRange, Fault> {
         self.transact(|transaction| {
-            let numbers = read_numbers(transaction)?.map(|(_, numbers)| numbers);
-            let numbers = numbers.unwrap_or_default();
-            if number <= numbers.ceiling {
-                return Ok(numbers);
+            let fencing_tokens =
+                read_fencing_tokens(transaction)?.map(|(_, fencing_tokens)| fencing_tokens);
+            let fencing_tokens = fencing_tokens.unwrap_or_default();
+            if fencing_token <= fencing_tokens.ceiling {
+                return Ok(fencing_tokens);
             }
-            write_numbers(transaction, boot, Numbers { ceiling: number + RESERVED_US, ..numbers })
+            write_fencing_tokens(
+                transaction,
+                boot,
+                FencingTokenRange { ceiling: fencing_token + RESERVED_US, ..fencing_tokens },
+            )
         })
     }
 
@@ -172,34 +184,36 @@ impl Synced {
 }
 
 /// The range, and the boot that it belongs to.
-fn read_numbers(transaction: &Transaction<'_>) -> Result<Option<(String, Numbers)>, Fault> {
+fn read_fencing_tokens(
+    transaction: &Transaction<'_>,
+) -> Result<Option<(String, FencingTokenRange)>, Fault> {
     let read = |row: &rusqlite::Row<'_>| {
         let floor = row.get::<_, i64>("floor")?.unsigned_abs();
         let ceiling = row.get::<_, i64>("ceiling")?.unsigned_abs();
         let boot: String = row.get("boot")?;
-        Ok((boot, Numbers { floor, ceiling }, row.get::<_, i64>("sum")?))
+        Ok((boot, FencingTokenRange { floor, ceiling }, row.get::<_, i64>("sum")?))
     };
     match transaction.query_row("SELECT * FROM numbers", [], read).optional()? {
-        Some((boot, numbers, sum)) if sum == numbers_sum(&boot, numbers) => {
-            Ok(Some((boot, numbers)))
+        Some((boot, fencing_tokens, sum)) if sum == fencing_tokens_sum(&boot, fencing_tokens) => {
+            Ok(Some((boot, fencing_tokens)))
         }
         Some(_) => Err(Fault::Damaged("the range of its fencing tokens is corrupt".into())),
         None => Ok(None),
     }
 }
 
-fn write_numbers(
+fn write_fencing_tokens(
     transaction: &Transaction<'_>,
     boot: &str,
-    numbers: Numbers,
-) -> Result<Numbers, Fault> {
-    let sum = numbers_sum(boot, numbers);
-    let values = params![boot, signed(numbers.floor), signed(numbers.ceiling), sum];
+    fencing_tokens: FencingTokenRange,
+) -> Result<FencingTokenRange, Fault> {
+    let sum = fencing_tokens_sum(boot, fencing_tokens);
+    let values = params![boot, signed(fencing_tokens.floor), signed(fencing_tokens.ceiling), sum];
     transaction.execute("REPLACE INTO numbers VALUES (1, ?1, ?2, ?3, ?4)", values)?;
-    Ok(numbers)
+    Ok(fencing_tokens)
 }
 
-fn numbers_sum(boot: &str, Numbers { floor, ceiling }: Numbers) -> i64 {
+fn fencing_tokens_sum(boot: &str, FencingTokenRange { floor, ceiling }: FencingTokenRange) -> i64 {
     sum([Some(boot.as_bytes()), Some(&floor.to_le_bytes()), Some(&ceiling.to_le_bytes())])
 }
 
@@ -222,8 +236,9 @@ fn record_sum(key: &LockKey, record: &[u8], ends_us: i64) -> i64 {
     sum([Some(key.as_bytes()), Some(record), Some(&ends_us.to_le_bytes())])
 }
 
-/// How far the ceiling is raised above a number. Numbers follow the clock, so grants cost one sync
-/// in this time, and after a quicker reboot numbers are ahead of the clock for the rest of it.
+/// How far the ceiling is raised above a fencing token. Fencing tokens follow the clock, so grants
+/// cost one sync in this time, and after a quicker reboot fencing tokens are ahead of the clock for
+/// the rest of it.
 const RESERVED_US: u64 = 60_000_000;
 
 const VERSION: i64 = 1;
@@ -253,8 +268,8 @@ mod tests {
 
     use super::*;
 
-    fn started(number: u64) -> JobRecord {
-        JobRecord::started(FencingToken::new(number).unwrap(), 0, 1, HolderLabel::default())
+    fn started(fencing_token: u64) -> JobRecord {
+        JobRecord::started(FencingToken::new(fencing_token).unwrap(), 0, 1, HolderLabel::default())
     }
 
     #[test]

@@ -147,15 +147,15 @@ fn a_fenced_resource_stores_no_token() {
 
     let resource = Server::start(ServerKind::Redis70);
     let secret = "00112233445566778899aabbccddeeff";
-    let write = |number: &str, token: &str| {
-        resource.cmd(&["EVAL", FENCED_SET, "2", "stock", "stock:fence", number, token, "99"])
+    let write = |fencing_token: &str, token: &str| {
+        resource.cmd(&["EVAL", FENCED_SET, "2", "stock", "stock:fence", fencing_token, token, "99"])
     };
     let one = format!("{secret}@me");
     let other = format!("{secret}@you");
-    for (number, token, set) in
+    for (fencing_token, token, set) in
         [("7", &one, 1), ("7", &one, 1), ("7", &other, 0), ("6", &one, 0), ("8", &other, 1)]
     {
-        assert_eq!(write(number, token), Value::Int(set), "{number} {token}");
+        assert_eq!(write(fencing_token, token), Value::Int(set), "{fencing_token} {token}");
     }
     let kept = format!("{:?}", resource.cmd(&["DUMP", "stock:fence"]));
     let fields = format!("{:?}", resource.cmd(&["HGETALL", "stock:fence"]));

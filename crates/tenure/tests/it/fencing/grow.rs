@@ -1,4 +1,4 @@
-//! Fencing numbers only grow.
+//! Fencing tokens only grow.
 
 use tenure::{LockOptions, Wait, blocking::Client};
 use tenure_testkit::{Server, scale, unique_key};
@@ -9,14 +9,14 @@ use crate::{
     servers::{self, any, connect, private, with_each_kind},
 };
 
-fn next_number(server: &Server, key: &str) -> u64 {
+fn next_fencing_token(server: &Server, key: &str) -> u64 {
     let lock = connect(&server.url())
         .lock(key)
         .with_options(LockOptions::new().ttl(LONG).wait(Wait::Within(LIMIT)));
     let guard = lock.acquire().unwrap();
-    let number = guard.fencing_token().get();
+    let fencing_token = guard.fencing_token().get();
     guard.release().unwrap();
-    number
+    fencing_token
 }
 
 fn fence(key: &str) -> String {
@@ -29,16 +29,16 @@ fn numbers_grow_over_a_flush_and_an_empty_restart() {
     with_each_kind(|kind| {
         let server = Server::start(kind);
         let key = unique_key("amnesia");
-        let mut last = next_number(&server, &key);
+        let mut last = next_fencing_token(&server, &key);
         for round in 0..4 {
             if round % 2 == 0 {
                 server.cmd(&["FLUSHALL"]);
             } else {
                 server.restart_empty();
             }
-            let number = next_number(&server, &key);
-            assert!(number > last, "{kind}: {number} after {last}");
-            last = number;
+            let fencing_token = next_fencing_token(&server, &key);
+            assert!(fencing_token > last, "{kind}: {fencing_token} after {last}");
+            last = fencing_token;
         }
     });
 }
@@ -67,24 +67,24 @@ fn numbers_continue_to_grow_when_all_servers_lose_their_data() {
 fn numbers_grow_while_the_server_clock_steps_back() {
     let server = private().shim().start();
     let key = unique_key("clock-back");
-    let mut last = next_number(&server, &key);
+    let mut last = next_fencing_token(&server, &key);
     for _ in 0..5 {
         server.clock().step_ms(-3_600_000);
-        let number = next_number(&server, &key);
-        assert!(number > last, "{number} after {last}");
-        last = number;
+        let fencing_token = next_fencing_token(&server, &key);
+        assert!(fencing_token > last, "{fencing_token} after {last}");
+        last = fencing_token;
     }
     assert!(server.cmd(&["PTTL", &fence(&key)]).int() > 0, "the counter lives on, and ends");
 }
 
-/// The clock stands still, and every lock of that moment still gets its own number.
+/// The clock stands still, and every lock of that moment still gets its own fencing token.
 #[test]
 fn numbers_grow_while_the_server_clock_stands_still() {
     let server = private().shim().start();
     server.clock().freeze();
     let key = unique_key("clock-stands");
-    let numbers: Vec<_> = (0..20).map(|_| next_number(&server, &key)).collect();
-    assert!(numbers.is_sorted_by(|earlier, later| earlier < later), "{numbers:?}");
+    let fencing_tokens: Vec<_> = (0..20).map(|_| next_fencing_token(&server, &key)).collect();
+    assert!(fencing_tokens.is_sorted_by(|earlier, later| earlier < later), "{fencing_tokens:?}");
 }
 
 #[test]

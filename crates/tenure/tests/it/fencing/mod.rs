@@ -1,4 +1,4 @@
-//! Each fencing number is larger than all earlier ones, whatever data the servers lose.
+//! Each fencing token is larger than all earlier ones, whatever data the servers lose.
 
 mod grow;
 mod invalid;

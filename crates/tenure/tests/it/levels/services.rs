@@ -39,8 +39,13 @@ impl<'a> Offer<'a> {
 type Check = fn(&Offer<'_>) -> String;
 
 /// The columns of the table.
-const CHECKS: [(&str, Check); 5] =
-    [("acquire", acquire), ("hold", hold), ("loss", loss), ("wait", wait), ("number", number)];
+const CHECKS: [(&str, Check); 5] = [
+    ("acquire", acquire),
+    ("hold", hold),
+    ("loss", loss),
+    ("wait", wait),
+    ("number", fencing_token),
+];
 
 /// A free lock is acquired, and excludes others until its release.
 fn acquire(at: &Offer<'_>) -> String {
@@ -100,16 +105,16 @@ fn wait(at: &Offer<'_>) -> String {
     })
 }
 
-/// Each grant has a larger fencing number.
-fn number(at: &Offer<'_>) -> String {
+/// Each grant has a larger fencing token.
+fn fencing_token(at: &Offer<'_>) -> String {
     let lock = at.lock(&unique_key("number"));
-    let numbers = [(); 3].map(|()| {
+    let fencing_tokens = [(); 3].map(|()| {
         let guard = lock.acquire_within(LIMIT).unwrap();
-        let number = guard.fencing_token();
+        let fencing_token = guard.fencing_token();
         guard.release().unwrap();
-        number
+        fencing_token
     });
-    assert!(numbers.is_sorted_by(|a, b| a < b), "{numbers:?}");
+    assert!(fencing_tokens.is_sorted_by(|a, b| a < b), "{fencing_tokens:?}");
     "ok".into()
 }
 

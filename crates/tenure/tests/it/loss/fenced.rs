@@ -15,9 +15,10 @@ fn a_fenced_key_refuses_the_write_of_a_former_holder() {
     let fenced = unique_key("fenced");
     let largest = unique_key("largest");
     let is_written = |guard: &LockGuard, value| {
-        let number = guard.fencing_token().to_string();
+        let fencing_token = guard.fencing_token().to_string();
         let token = guard.token().as_str();
-        any().cmd(&["EVAL", FENCED_SET, "2", &fenced, &largest, &number, token, value]).int() == 1
+        any().cmd(&["EVAL", FENCED_SET, "2", &fenced, &largest, &fencing_token, token, value]).int()
+            == 1
     };
     let acquire = || connect(&any().url()).lock(&key).ttl(LONG).acquire_within(LIMIT).unwrap();
     let former = acquire();

@@ -14,11 +14,11 @@ use tenure_testkit::{scale, unique_key};
 use crate::{LIMIT, LONG, servers};
 
 /// Each contender uses its own client and takes the lock this many times. There are never two
-/// holders, each hold has a larger number, and only the lock protects the counter.
+/// holders, each hold has a larger fencing token, and only the lock protects the counter.
 fn contend(urls: &str, contenders: usize, times: usize) {
     let key = unique_key("contend");
     let busy = AtomicBool::new(false);
-    let numbers = Mutex::new(Vec::new());
+    let fencing_tokens = Mutex::new(Vec::new());
     let count = AtomicUsize::new(0);
     thread::scope(|scope| {
         for _ in 0..contenders {
@@ -31,17 +31,17 @@ fn contend(urls: &str, contenders: usize, times: usize) {
                     // This gives another holder time to interfere.
                     thread::yield_now();
                     count.store(counted + 1, Ordering::Relaxed);
-                    numbers.lock().unwrap().push(guard.fencing_token());
+                    fencing_tokens.lock().unwrap().push(guard.fencing_token());
                     busy.store(false, Ordering::SeqCst);
                     guard.release().unwrap();
                 }
             });
         }
     });
-    let numbers = numbers.into_inner().unwrap();
-    assert_eq!(numbers.len(), contenders * times);
+    let fencing_tokens = fencing_tokens.into_inner().unwrap();
+    assert_eq!(fencing_tokens.len(), contenders * times);
     assert_eq!(count.into_inner(), contenders * times, "an update was lost");
-    assert!(numbers.is_sorted_by(|one, next| one < next), "{numbers:?}");
+    assert!(fencing_tokens.is_sorted_by(|one, next| one < next), "{fencing_tokens:?}");
 }
 
 /// No overlap, no lost update, and every contender gets the lock.

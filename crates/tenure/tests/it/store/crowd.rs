@@ -17,7 +17,7 @@ use crate::{
 
 const PROCESSES: usize = 8;
 
-/// Each hold increments a number in a file, and appends its fencing number to a list.
+/// Each hold increments a number in a file, and appends its fencing token to a list.
 #[test]
 fn a_counter_protected_only_by_the_store_is_exact() {
     let store = Store::new();
@@ -36,10 +36,11 @@ fn a_counter_protected_only_by_the_store_is_exact() {
 
     let count = fs::read_to_string(directory.join(COUNTER)).unwrap();
     assert_eq!(count, (PROCESSES * holds).to_string(), "an update was lost");
-    let numbers = fs::read_to_string(directory.join(NUMBERS)).unwrap();
-    let numbers: Vec<u64> = numbers.lines().map(|line| line.parse().unwrap()).collect();
-    assert_eq!(numbers.len(), PROCESSES * holds);
-    assert!(numbers.is_sorted_by(|earlier, later| earlier < later), "a number did not grow");
+    let fencing_tokens = fs::read_to_string(directory.join(FENCING_TOKENS)).unwrap();
+    let fencing_tokens: Vec<u64> =
+        fencing_tokens.lines().map(|line| line.parse().unwrap()).collect();
+    assert_eq!(fencing_tokens.len(), PROCESSES * holds);
+    assert!(fencing_tokens.is_sorted_by(|earlier, later| earlier < later), "a number did not grow");
     let left = store.lock("crowd").inspect().unwrap().held;
     assert!(left.is_none(), "nobody is left inside: {left:?}");
     assert!(store.is_sound());
@@ -51,8 +52,9 @@ pub(super) fn add() {
     let lock = connect(&given()).lock("crowd").with_options(LockOptions::new().ttl(secs(3_600)));
     let directory = PathBuf::from(program::setting("DIR"));
     let counter = directory.join(COUNTER);
-    let mut numbers = OpenOptions::new();
-    let mut numbers = numbers.create(true).append(true).open(directory.join(NUMBERS)).unwrap();
+    let mut fencing_tokens = OpenOptions::new();
+    let mut fencing_tokens =
+        fencing_tokens.create(true).append(true).open(directory.join(FENCING_TOKENS)).unwrap();
     let holds: usize = program::setting("HOLDS").parse().unwrap();
     program::print_line("ready");
     program::read_command();
@@ -60,10 +62,10 @@ pub(super) fn add() {
         let guard = lock.acquire().unwrap();
         let count: u64 = fs::read_to_string(&counter).unwrap().parse().unwrap();
         fs::write(&counter, (count + 1).to_string()).unwrap();
-        writeln!(numbers, "{}", guard.fencing_token()).unwrap();
+        writeln!(fencing_tokens, "{}", guard.fencing_token()).unwrap();
         guard.release().expect("held to the end");
     }
 }
 
 const COUNTER: &str = "counter";
-const NUMBERS: &str = "numbers";
+const FENCING_TOKENS: &str = "numbers";

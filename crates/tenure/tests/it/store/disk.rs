@@ -97,7 +97,7 @@ fn begun(file: &Path) {
 fn held(file: &Path) {
     let client = connect(file);
     let guard = client.lock("k").with_options(LockOptions::new().ttl(secs(1))).acquire().unwrap();
-    let number = guard.fencing_token();
+    let fencing_token = guard.fencing_token();
     let ballast = Ballast::in_the_way_of(file);
     match guard.extend(secs(60)) {
         Err(ExtendError::Unconfirmed(errors)) => is_full(errors.first()),
@@ -107,7 +107,7 @@ fn held(file: &Path) {
     assert_eq!(guard.lost(), LossReason::Expired);
     drop(ballast);
     let next = client.lock("k").acquire_within(LIMIT).unwrap();
-    assert!(next.fencing_token() > number);
+    assert!(next.fencing_token() > fencing_token);
     next.release().unwrap();
     is_sound(file);
 }

@@ -45,8 +45,8 @@ PRAGMA user_version = 1";
 
 const HOLDER: &str = "0123456789abcdef0123456789abcdef@old";
 
-/// Far ahead of the clock, so that a larger number can only come from the store.
-const NUMBER: i64 = 5_000_000_000_000_000;
+/// Far ahead of the clock, so that a larger fencing token can only come from the store.
+const FENCING_TOKEN: i64 = 5_000_000_000_000_000;
 
 const HOUR_MS: i64 = 3_600_000;
 
@@ -62,7 +62,7 @@ impl Old {
         Self(sql)
     }
 
-    /// A store with a held lock and its waiters, and the numbers of free locks.
+    /// A store with a held lock and its waiters, and the fencing tokens of free locks.
     fn fill(store: &Store) -> Self {
         let old = Self::create(store);
         old.save("held", Some(HOLDER), &this_boot()).unwrap();
@@ -83,7 +83,7 @@ impl Old {
         let ends = now_ms() + HOUR_MS;
         let token_ends = if token.is_some() { ends } else { 0 };
         let token = token.map(str::as_bytes);
-        let row = params![key.as_bytes(), token, token_ends, NUMBER, ends, ends, boot];
+        let row = params![key.as_bytes(), token, token_ends, FENCING_TOKEN, ends, ends, boot];
         self.0.execute("REPLACE INTO locks VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)", row)
     }
 
@@ -127,7 +127,7 @@ fn is_whole(store: &Store) {
     held.release(&HOLDER.parse::<Token>().unwrap()).unwrap();
     for key in ["held", "free", "rebooted"] {
         let guard = client.lock(key).try_acquire().unwrap().expect("nobody holds it");
-        assert_eq!(i64::from(guard.fencing_token()), NUMBER + 1, "{key}");
+        assert_eq!(i64::from(guard.fencing_token()), FENCING_TOKEN + 1, "{key}");
         guard.release().unwrap();
     }
     assert!(store.is_sound());

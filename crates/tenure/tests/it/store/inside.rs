@@ -31,7 +31,7 @@ impl Store {
 
 /// The program: it commits at the first request, and ends at the second.
 ///
-/// Its changes would be visible: a much larger number and another token at the key `k`, and
+/// Its changes would be visible: a much larger fencing token and another token at the key `k`, and
 /// additional rows.
 pub(super) fn stay_inside() {
     let mut sql = Connection::open(given()).unwrap();
@@ -60,20 +60,20 @@ pub(super) fn stay_inside() {
     }
 }
 
-/// How much larger the program's number is than all others.
+/// How much larger the program's fencing token is than all others.
 pub(super) const AHEAD: u64 = 1_000_000_000_000;
 
 /// The prefix of the keys of its rows.
 pub(super) const MARK: &str = "written by halves";
 
-/// Takes a number from a store in which the program's change must not be visible.
-pub(super) fn number_after(store: &Store, before: FencingToken) -> FencingToken {
+/// Takes a fencing token from a store in which the program's change must not be visible.
+pub(super) fn fencing_token_after(store: &Store, before: FencingToken) -> FencingToken {
     let guard = store.lock("k").try_acquire().unwrap().expect("nobody holds it");
-    let number = guard.fencing_token();
-    assert!(number > before, "{number} after {before}");
-    assert!(number.get() < before.get() + AHEAD, "{number} is the number of a half");
+    let fencing_token = guard.fencing_token();
+    assert!(fencing_token > before, "{fencing_token} after {before}");
+    assert!(fencing_token.get() < before.get() + AHEAD, "{fencing_token} is the number of a half");
     guard.release().unwrap();
-    number
+    fencing_token
 }
 
 /// A program that tries to take a lock, and prints the result.

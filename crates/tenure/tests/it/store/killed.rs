@@ -8,7 +8,7 @@ use tenure_testkit::{eventually, scale};
 
 use super::{
     Store, connect, given,
-    inside::{Depth, MARK, number_after},
+    inside::{Depth, MARK, fencing_token_after},
 };
 use crate::{
     LIMIT, ms,
@@ -32,7 +32,7 @@ fn a_process_killed_inside_its_transaction_leaves_no_partial_write() {
         program.signal(Signal::KILL);
         drop(program);
 
-        let after = number_after(&store, before);
+        let after = fencing_token_after(&store, before);
         let guard = earlier.try_acquire().unwrap().expect("nobody holds it");
         assert!(guard.fencing_token() > after);
         guard.release().unwrap();
@@ -64,12 +64,12 @@ fn a_process_killed_at_any_moment_delays_others_only_until_its_lease_ends() {
         victim.signal(Signal::KILL);
         drop(victim);
         let guard = lock.acquire_within(LIMIT).expect("its lease ends");
-        let number = guard.fencing_token().get();
-        assert!(number > last, "{number} after {last}");
-        last = number;
+        let fencing_token = guard.fencing_token().get();
+        assert!(fencing_token > last, "{fencing_token} after {last}");
+        last = fencing_token;
         guard.release().unwrap();
         for other in &mut programs {
-            until_past(other, number);
+            until_past(other, fencing_token);
         }
         programs.push(start());
         programs.last_mut().map(Program::receive).expect("there are three");
@@ -79,13 +79,13 @@ fn a_process_killed_at_any_moment_delays_others_only_until_its_lease_ends() {
     assert!(store.is_sound());
 }
 
-/// Waits until the program has been given a larger number.
-pub(super) fn until_past(program: &mut Program, number: u64) {
-    while program.receive().parse::<u64>().unwrap() <= number {}
+/// Waits until the program has been given a larger fencing token.
+pub(super) fn until_past(program: &mut Program, fencing_token: u64) {
+    while program.receive().parse::<u64>().unwrap() <= fencing_token {}
 }
 
-/// The program: it takes and releases the lock until it is killed, and prints each number after
-/// use.
+/// The program: it takes and releases the lock until it is killed, and prints each fencing token
+/// after use.
 pub(super) fn come_and_go() {
     let file = given();
     let ttl = ms(program::setting("TTL_MS").parse().unwrap());
@@ -93,22 +93,22 @@ pub(super) fn come_and_go() {
     let resource = file.with_extension("resource");
     loop {
         let guard = lock.acquire_within(LIMIT).unwrap();
-        let number = guard.fencing_token().get();
+        let fencing_token = guard.fencing_token().get();
         let last = fs::read_to_string(&resource).unwrap_or_default();
         let last: u64 = last.parse().unwrap_or_default();
         // A holder that did not run for longer than its lease must not count.
         if guard.ensure_held().is_ok() {
-            assert!(number > last, "{number} after {last}");
-            write_whole(&resource, number);
+            assert!(fencing_token > last, "{fencing_token} after {last}");
+            write_whole(&resource, fencing_token);
         }
         drop(guard.release());
-        program::print_line(&number.to_string());
+        program::print_line(&fencing_token.to_string());
     }
 }
 
 /// In one step, since the writer may be killed.
-fn write_whole(resource: &Path, number: u64) {
+fn write_whole(resource: &Path, fencing_token: u64) {
     let new = resource.with_extension(std::process::id().to_string());
-    fs::write(&new, number.to_string()).unwrap();
+    fs::write(&new, fencing_token.to_string()).unwrap();
     fs::rename(new, resource).unwrap();
 }

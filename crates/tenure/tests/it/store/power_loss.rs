@@ -52,20 +52,20 @@ impl Store {
         fs::read(self.synced_file()).unwrap()
     }
 
-    /// Moves the last number of a lock a day ahead. The clock is then behind it, as it is on a host
-    /// that starts without a battery for its clock.
-    pub(super) fn put_number_ahead(&self, key: &str) {
+    /// Moves the last fencing token of a lock a day ahead. The clock is then behind it, as it is on
+    /// a host that starts without a battery for its clock.
+    pub(super) fn put_fencing_token_ahead(&self, key: &str) {
         let sql = self.sql();
         let ahead = "UPDATE locks SET number = number + 86400000000 WHERE key = ?1";
         assert_eq!(sql.execute(ahead, [key.as_bytes()]).unwrap(), 1);
         seal::row(&sql, key.as_bytes());
     }
 
-    fn next_number(&self, key: &str) -> FencingToken {
+    fn next_fencing_token(&self, key: &str) -> FencingToken {
         let guard = self.lock(key).try_acquire().unwrap().expect("nobody holds it");
-        let number = guard.fencing_token();
+        let fencing_token = guard.fencing_token();
         guard.release().unwrap();
-        number
+        fencing_token
     }
 
     /// Runs the job if it is due, and returns whether it was.
@@ -110,17 +110,17 @@ fn after_a_power_loss_the_store_opens_keeps_its_runs_and_its_numbers_grow() {
     drop(client);
     let old = store.age_rows();
     assert!(store.run_job());
-    store.next_number("k");
-    store.put_number_ahead("k");
-    let last = store.next_number("k");
+    store.next_fencing_token("k");
+    store.put_fencing_token_ahead("k");
+    let last = store.next_fencing_token("k");
     let new = store.age_rows();
     let synced = store.age_synced();
 
     for (index, state) in states(&old, &new).iter().enumerate() {
         fs::write(store.file(), state).unwrap();
         fs::write(store.synced_file(), &synced).unwrap();
-        let number = store.next_number("k");
-        assert!(number > last, "state {index}: {number} after {last}");
+        let fencing_token = store.next_fencing_token("k");
+        assert!(fencing_token > last, "state {index}: {fencing_token} after {last}");
         assert!(!store.run_job(), "state {index}: the job ran again");
         assert!(store.is_sound(), "state {index}");
     }
@@ -131,7 +131,7 @@ fn a_repair_keeps_the_leases_that_can_be_read() {
     let store = Store::new();
     let lock = |key| store.lock(key).with_options(LockOptions::new().ttl(secs(3_600)));
     let guard = lock("intact").acquire().unwrap();
-    let number = guard.fencing_token();
+    let fencing_token = guard.fencing_token();
     let token = guard.detach();
     _ = lock("damaged").acquire().unwrap().detach();
     store.age_rows();
@@ -140,8 +140,8 @@ fn a_repair_keeps_the_leases_that_can_be_read() {
     store.sql().execute(damage, []).unwrap();
 
     assert!(lock("intact").try_acquire().unwrap().is_none());
-    assert_eq!(lock("intact").resume(token).unwrap().unwrap().fencing_token(), number);
-    store.next_number("damaged");
+    assert_eq!(lock("intact").resume(token).unwrap().unwrap().fencing_token(), fencing_token);
+    store.next_fencing_token("damaged");
 }
 
 /// A version that does not check the file after a reboot has taken a lock in it.
@@ -159,7 +159,7 @@ fn a_store_that_was_used_since_the_reboot_is_not_repaired() {
 #[test]
 fn a_store_of_a_later_layout_is_not_repaired() {
     let store = Store::new();
-    store.next_number("k");
+    store.next_fencing_token("k");
     store.age_rows();
     store.age_synced();
     store.sql().execute_batch("DROP TABLE locks; PRAGMA user_version = 3").unwrap();
@@ -173,11 +173,11 @@ fn a_store_of_a_later_layout_is_not_repaired() {
 fn a_slow_sync_delays_only_a_number_that_is_not_reserved() {
     let store = Store::new();
     let client = connect(&store.file());
-    store.next_number("far");
-    store.put_number_ahead("far");
-    // This reserves the numbers of the next day.
+    store.next_fencing_token("far");
+    store.put_fencing_token_ahead("far");
+    // This reserves the fencing tokens of the next day.
     client.lock("far").acquire().unwrap().release().unwrap();
-    store.put_number_ahead("far");
+    store.put_fencing_token_ahead("far");
     let turn = File::open(store.synced_directory()).unwrap();
     flock(&turn, FlockOperation::LockExclusive).unwrap();
 

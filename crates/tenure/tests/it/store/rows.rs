@@ -2,8 +2,8 @@
 
 use super::{Store, connect, seal};
 
-/// Reproduces: a hundred names are locked once each, and their numbers expire. All commands are
-/// short-lived.
+/// Reproduces: a hundred names are locked once each, and their fencing tokens expire. All commands
+/// are short-lived.
 #[test]
 fn expired_rows_are_removed_even_by_clients_of_two_operations() {
     let store = Store::new();

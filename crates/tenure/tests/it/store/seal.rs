@@ -13,13 +13,13 @@ pub(super) fn row(sql: &Connection, key: &[u8]) {
         let times: Times = [row.get(4)?, row.get(5)?, row.get(6)?, row.get(7)?];
         Ok((bytes(0)?, bytes(1)?, bytes(2)?, row.get::<_, Option<i64>>(3)?, times))
     };
-    let (next, boot, token, number, times) = sql.query_row(select, [key], read).unwrap();
+    let (next, boot, token, fencing_token, times) = sql.query_row(select, [key], read).unwrap();
     let sum = sum(&[
         Some(key.to_vec()),
         next,
         boot,
         token,
-        number.map(|number| number.to_le_bytes().to_vec()),
+        fencing_token.map(|fencing_token| fencing_token.to_le_bytes().to_vec()),
         Some(times.map(i64::to_le_bytes).concat()),
     ]);
     let update = "UPDATE locks SET sum = ?2 WHERE key = ?1";

@@ -111,7 +111,7 @@ fn after_a_reboot_each_share_has_its_slot_and_the_rest_of_its_own_ttl() {
         let store = Store::new();
         _ = store.permit("k").ttl(2 * HOUR).acquire().unwrap().detach();
         let short = store.permit("k").acquire().unwrap();
-        let number = short.fencing_token();
+        let fencing_token = short.fencing_token();
         let token = short.detach();
         store.age_groups(5 * 3_600_000);
         if !is_lock_taken_over {
@@ -126,7 +126,7 @@ fn after_a_reboot_each_share_has_its_slot_and_the_rest_of_its_own_ttl() {
         assert_eq!(hours.collect::<Vec<_>>(), [1, 2]);
         let resumed = store.permit("k").resume(token).unwrap().expect("it has not ended");
         assert_eq!(resumed.lease().slots(), [1]);
-        assert!(resumed.fencing_token() > number);
+        assert!(resumed.fencing_token() > fencing_token);
     }
 }
 
@@ -145,13 +145,13 @@ fn a_repair_keeps_the_groups_that_can_be_read_and_frees_the_others() {
     assert!(store.lock("damaged").try_acquire().unwrap().is_some());
 }
 
-/// A resumed share gets a new number, unlike a resumed exclusive lease.
+/// A resumed share gets a new fencing token, unlike a resumed exclusive lease.
 #[test]
 fn the_numbers_of_shares_are_not_repeated_after_a_power_loss() {
     for resumes in [false, true] {
         let store = Store::new();
         let token = store.permit("k").acquire().unwrap().detach();
-        store.put_number_ahead("k");
+        store.put_fencing_token_ahead("k");
         let guard = match resumes {
             true => store.permit("k").resume(token).unwrap().expect("it has not ended"),
             false => store.permit("k").acquire().unwrap(),

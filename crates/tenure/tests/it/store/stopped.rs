@@ -43,7 +43,7 @@ fn a_process_stopped_inside_its_transaction_is_named_and_gets_no_signal() {
             let case = format!("{depth:?}, {ttl:?}, opened before: {opened}");
             let store = Store::new();
             let before = store.lock("k").acquire().unwrap();
-            let number = before.fencing_token().get();
+            let fencing_token = before.fencing_token().get();
             before.release().unwrap();
             let other = store.lock("other").with_options(LockOptions::new().ttl(ttl));
             assert!(!opened || other.inspect().unwrap().held.is_none());
@@ -64,7 +64,7 @@ fn a_process_stopped_inside_its_transaction_is_named_and_gets_no_signal() {
             other.acquire_within(LIMIT).unwrap().release().unwrap();
             // Its whole commit counts. Its holder's lease has long expired.
             let next = store.lock("k").try_acquire().unwrap().expect("nobody holds it");
-            assert!(next.fencing_token().get() > number + AHEAD, "{case}");
+            assert!(next.fencing_token().get() > fencing_token + AHEAD, "{case}");
             next.release().unwrap();
             program.send("end");
             program.end_well();

@@ -1,4 +1,4 @@
-//! A lock that nobody waits for any more leaves only its number.
+//! A lock that nobody waits for any more leaves only its fencing token.
 
 use std::{
     collections::VecDeque,

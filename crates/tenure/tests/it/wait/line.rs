@@ -14,7 +14,7 @@ use crate::LIMIT;
 #[derive(Debug)]
 pub(crate) struct Served {
     pub(crate) who: usize,
-    pub(crate) number: u64,
+    pub(crate) fencing_token: u64,
 }
 
 /// The waiters. Each holds the lock only for as long as it takes to report that.
@@ -51,9 +51,9 @@ impl Line {
         let lock = lock.clone();
         self.waiters.push(thread::spawn(move || {
             let guard = lock.acquire_within(LIMIT * 6).unwrap();
-            let number = guard.fencing_token().get();
+            let fencing_token = guard.fencing_token().get();
             // The test may have failed in the meantime.
-            drop(sender.send(Served { who, number }));
+            drop(sender.send(Served { who, fencing_token }));
             // Its connection may end before the reply. Then the library repeats the release by
             // itself.
             let released = guard.release();
@@ -75,7 +75,10 @@ impl Line {
         self.waiters.into_iter().for_each(|waiter| waiter.join().unwrap());
         drop(self.sender);
         let served: Vec<_> = self.served.into_iter().collect();
-        assert!(served.is_sorted_by(|a, b| a.number < b.number), "numbers do not grow: {served:?}");
+        assert!(
+            served.is_sorted_by(|a, b| a.fencing_token < b.fencing_token),
+            "numbers do not grow: {served:?}"
+        );
         served
     }
 

@@ -1,4 +1,4 @@
-//! One queue with clients of wire format 1, whose grant message has no number.
+//! One queue with clients of wire format 1, whose grant message has no fencing token.
 
 use tenure_testkit::unique_key;
 

@@ -51,7 +51,7 @@ fn opens_whole(versions: &Versions, address: &str) {
     data.assert_usable();
 }
 
-/// Held locks, shares, waiters, numbers and records of runs, which a release wrote.
+/// Held locks, shares, waiters, fencing tokens and records of runs, which a release wrote.
 pub(super) struct Written<'a> {
     versions: &'a Versions,
     address: &'a str,
@@ -59,8 +59,8 @@ pub(super) struct Written<'a> {
     held: Vec<(&'static str, Value)>,
     /// The same for each of [`SHARES`]; none if the release or the place has no shares.
     shares: Vec<Value>,
-    /// The number of the lock [`RELEASED`].
-    last_number: Value,
+    /// The fencing token of the lock [`RELEASED`].
+    last_fencing_token: Value,
     /// The waiters for [`KEY`]. They are stopped, so that they change nothing.
     waiters: Vec<(&'static str, Process)>,
 }
@@ -103,8 +103,8 @@ impl<'a> Written<'a> {
             waiters.extend(["first", "second"].map(|label| (label, jobs.queue(old, label))));
             waiters.iter().for_each(|(_, waiter)| stop_outside_of_a_transaction(waiter));
         }
-        let last_number = released["fence"].clone();
-        Self { versions, address, held: held.into(), shares, last_number, waiters }
+        let last_fencing_token = released["fence"].clone();
+        Self { versions, address, held: held.into(), shares, last_fencing_token, waiters }
     }
 
     /// Reads everything with today's command, and changes nothing.
@@ -124,7 +124,7 @@ impl<'a> Written<'a> {
         }
         let released = status(RELEASED);
         assert_eq!(released["held"], false, "{released}");
-        assert_eq!(released["last_fence"], self.last_number, "{released}");
+        assert_eq!(released["last_fence"], self.last_fencing_token, "{released}");
         if self.versions.release.has_once_and_init() {
             for state in ["succeeded", "failed"] {
                 let run = &status(state)["last_run"];

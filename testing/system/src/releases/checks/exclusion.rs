@@ -1,4 +1,4 @@
-//! Jobs of a release and of today's command exclude each other, and their numbers grow.
+//! Jobs of a release and of today's command exclude each other, and their fencing tokens grow.
 
 use std::thread;
 

@@ -56,7 +56,8 @@ pub(super) fn assert_prompt(from: &Tool, to: &Tool, server: &Server, address: &s
     );
 }
 
-/// A store has no MONITOR, but a number shows when it was granted: it is the time in microseconds.
+/// A store has no MONITOR, but a fencing token shows when it was granted: it is the time in
+/// microseconds.
 pub(super) fn hand_overs_at_a_store(versions: &Versions) {
     for [from, to] in versions.both_ways() {
         let place = Deployment::start(Setup::Store);

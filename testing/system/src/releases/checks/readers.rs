@@ -15,7 +15,7 @@ pub(super) fn at_a_store(versions: &Versions) {
     assert_queues_between_readers(versions, &Deployment::start(Setup::Store));
 }
 
-/// The journal of the jobs shows an overlap, and a number that has not grown.
+/// The journal of the jobs shows an overlap, and a fencing token that has not grown.
 fn assert_queues_between_readers(versions: &Versions, place: &Deployment) {
     let Versions { old, today, .. } = versions;
     let jobs = Jobs::at(&place.url());

@@ -101,17 +101,17 @@ fn a_release_after_a_takeover_names_the_new_holder_and_leaves_it_alone() {
 fn the_last_number_is_forgotten_after_its_retention() {
     in_each(Setup::ALL, |world, at| {
         let lock = for_a_second(world.client("alice", at.url()).lock("k")).fence_retention(secs(1));
-        let last_number = || world.finish(lock.inspect()).unwrap().last_number;
+        let last_fencing_token = || world.finish(lock.inspect()).unwrap().last_number;
         let guard = world.finish(lock.acquire()).unwrap();
         let first = guard.fencing_token();
         let _token = guard.detach();
 
         world.advance(ms(1_990));
-        assert_eq!(last_number(), Some(first));
+        assert_eq!(last_fencing_token(), Some(first));
         world.advance(ms(20));
 
         let is_quorum = matches!(at.setup(), Setup::Quorum(_));
-        assert_eq!(last_number(), is_quorum.then_some(first));
+        assert_eq!(last_fencing_token(), is_quorum.then_some(first));
         assert!(world.finish(lock.acquire()).unwrap().fencing_token() > first);
     });
 }
@@ -134,9 +134,9 @@ fn the_retention_of_a_long_lease_begins_at_its_release() {
         }
         for (lock, extension) in locks {
             let lock = lock.fence_retention(secs(1));
-            let last_number = || world.finish(lock.inspect()).unwrap().last_number;
+            let last_fencing_token = || world.finish(lock.inspect()).unwrap().last_number;
             let guard = world.finish(lock.acquire()).unwrap();
-            let number = guard.fencing_token();
+            let fencing_token = guard.fencing_token();
             if let Some(ttl) = extension {
                 world.finish(guard.extend(ttl)).unwrap();
             }
@@ -144,9 +144,9 @@ fn the_retention_of_a_long_lease_begins_at_its_release() {
             world.finish(guard.release()).unwrap();
 
             world.advance(ms(900));
-            assert_eq!(last_number(), Some(number), "{lock:?}");
+            assert_eq!(last_fencing_token(), Some(fencing_token), "{lock:?}");
             world.advance(if is_quorum { secs(3_601) } else { ms(500) });
-            assert_eq!(last_number(), None, "{lock:?}");
+            assert_eq!(last_fencing_token(), None, "{lock:?}");
         }
     });
 }

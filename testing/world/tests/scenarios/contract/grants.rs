@@ -26,7 +26,7 @@ fn a_detached_lease_keeps_its_ttl_after_its_client_is_closed() {
         let alice = world.client("alice", at.url());
         let bob = world.client("bob", at.url()).lock("k");
         let guard = handed_over(world, at, &alice, alice.lock("k").ttl(secs(30)));
-        let number = guard.fencing_token();
+        let fencing_token = guard.fencing_token();
         let granted = world.now();
 
         let token = guard.detach();
@@ -36,7 +36,7 @@ fn a_detached_lease_keeps_its_ttl_after_its_client_is_closed() {
         let least = ms(29_990) - (world.now() - granted);
         assert!(held.ttl_left.get() > Some(least), "{held:?}");
         let resumed = world.finish(bob.resume(token)).unwrap().unwrap();
-        assert_eq!(resumed.fencing_token(), number);
+        assert_eq!(resumed.fencing_token(), fencing_token);
     });
 }
 

@@ -15,7 +15,7 @@ fn a_minimum_hold_outlasts_the_release() {
         let bob = world.client("bob", at.url()).lock("k");
         let began = world.now();
         let guard = world.finish(alice.lock("k").label("me").min_hold(ms(500)).acquire()).unwrap();
-        let number = guard.fencing_token();
+        let fencing_token = guard.fencing_token();
 
         world.finish(guard.release()).unwrap();
 
@@ -25,7 +25,7 @@ fn a_minimum_hold_outlasts_the_release() {
         let next = world.finish(bob.acquire()).unwrap();
         let passed = world.now() - began;
         assert!((ms(500)..ms(600)).contains(&passed), "{passed:?}");
-        assert!(next.fencing_token() > number);
+        assert!(next.fencing_token() > fencing_token);
     });
 }
 

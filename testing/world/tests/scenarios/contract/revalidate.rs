@@ -23,7 +23,7 @@ fn an_expired_lease_that_kept_its_key_is_revalidated() {
         let bob = for_a_second(world.client("bob", at.url()).lock("k")).max_ttl(LONG);
         let token = world.finish(alice.acquire()).unwrap().detach();
         let guard = world.finish(bob.resume(token)).unwrap().unwrap();
-        let number = guard.fencing_token();
+        let fencing_token = guard.fencing_token();
         let lease = guard.lease();
 
         // The proof must succeed each time, since the lease may expire again.
@@ -34,7 +34,7 @@ fn an_expired_lease_that_kept_its_key_is_revalidated() {
             assert!(guard.ensure_held().is_ok() && lease.ensure_held().is_ok());
         }
 
-        assert_eq!(guard.fencing_token(), number);
+        assert_eq!(guard.fencing_token(), fencing_token);
         world.finish(guard.extend(secs(60))).unwrap();
         assert!(guard.valid_for() > Some(secs(58)) && lease.valid_for() > Some(secs(58)));
         world.finish(guard.release()).unwrap();

@@ -86,7 +86,7 @@ fn restoring_an_old_record_keeps_the_last_run() {
     let alice = world.client("alice", &quorum.url());
     run(&world, &job(&alice), &today());
     let later = due(&world, &job(&alice), &Period::named("later"));
-    let number = later.guard().fencing_token();
+    let fencing_token = later.guard().fencing_token();
     world.finish(later.succeed()).unwrap();
     quorum[0].cmd(&["DEL", RECORD]);
     alice.route_to(&quorum[2]).delay(ms(30));
@@ -94,7 +94,7 @@ fn restoring_an_old_record_keeps_the_last_run() {
     assert_done(&world, &job(&alice), &today());
 
     assert!(quorum[0].exists(RECORD));
-    assert_eq!(world.finish(job(&alice).last_run()).unwrap().unwrap().fencing_token, number);
+    assert_eq!(world.finish(job(&alice).last_run()).unwrap().unwrap().fencing_token, fencing_token);
 }
 
 /// Each host is near one of the two servers that are left, so each gets one vote at first.

@@ -7,7 +7,7 @@ use super::{has, hold, loss_of};
 use crate::{in_each, ms, secs};
 
 /// A holder that was stopped knows at its first check that it is too late. Whether it checks or
-/// not, a resource that checks numbers refuses it.
+/// not, a resource that checks fencing tokens refuses it.
 #[test]
 fn a_holder_stopped_past_its_lease_is_notified_and_fenced_off() {
     in_each([Setup::Server], is_notified_and_fenced_off);

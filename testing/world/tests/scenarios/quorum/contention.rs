@@ -11,25 +11,25 @@ use tenure_world::{Client, Quorum, World, sleep};
 use super::{KEY, ROUND_TRIP, acquire_and_release, becomes_free, catch_up, warm_client};
 use crate::{ms, secs};
 
-/// What the lock protects. It fails if two holders overlap, or a number does not grow.
+/// What the lock protects. It fails if two holders overlap, or a fencing token does not grow.
 #[derive(Default)]
 struct Resource {
     is_busy: Cell<bool>,
-    numbers: RefCell<Vec<FencingToken>>,
+    fencing_tokens: RefCell<Vec<FencingToken>>,
 }
 
 impl Resource {
     async fn use_under(&self, guard: &LockGuard) {
         assert!(!self.is_busy.replace(true), "two hold the lock");
-        let last = self.numbers.borrow().last().copied();
+        let last = self.fencing_tokens.borrow().last().copied();
         assert!(last < Some(guard.fencing_token()), "{} after {last:?}", guard.fencing_token());
         sleep(ms(1)).await;
-        self.numbers.borrow_mut().push(guard.fencing_token());
+        self.fencing_tokens.borrow_mut().push(guard.fencing_token());
         self.is_busy.set(false);
     }
 
     fn holds(&self) -> usize {
-        self.numbers.borrow().len()
+        self.fencing_tokens.borrow().len()
     }
 }
 
@@ -117,7 +117,7 @@ fn one_of_many_single_tries_gets_a_free_lock() {
     }
 }
 
-/// All nodes accept the proposed number, so they need no second round.
+/// All nodes accept the proposed fencing token, so they need no second round.
 #[test]
 fn an_uncontended_acquisition_is_one_request_to_each_node() {
     let world = World::new();

@@ -11,24 +11,24 @@ use crate::{LONG, ms, secs};
 fn every_operation_works(world: &World, alice: &Client) {
     let lock = alice.lock(KEY).ttl(secs(20)).max_ttl(secs(60));
     let guard = world.finish(lock.acquire()).unwrap();
-    let number = guard.fencing_token();
+    let fencing_token = guard.fencing_token();
     assert!(world.finish(lock.try_acquire()).unwrap().is_none());
 
     world.finish(guard.extend(secs(60))).unwrap();
     assert!(guard.valid_for().unwrap() > secs(59));
     let seen = world.finish(lock.inspect()).unwrap();
-    assert_eq!(seen.last_number, Some(number));
+    assert_eq!(seen.last_number, Some(fencing_token));
     let held = seen.held.unwrap();
     assert_eq!(held.holder.to_string(), "alice");
     assert!(held.ttl_left.get().unwrap() > secs(59));
 
     let guard = world.finish(lock.resume(guard.detach())).unwrap().unwrap();
-    assert_eq!(guard.fencing_token(), number);
+    assert_eq!(guard.fencing_token(), fencing_token);
     world.finish(guard.release()).unwrap();
     assert!(world.finish(lock.inspect()).unwrap().held.is_none());
 
     let stolen = world.finish(lock.steal()).unwrap();
-    assert!(stolen.fencing_token() > number);
+    assert!(stolen.fencing_token() > fencing_token);
     assert!(world.finish(lock.force_release()).unwrap().is_some());
     world.finish(stolen.release()).unwrap_err();
 }

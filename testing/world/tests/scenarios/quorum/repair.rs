@@ -148,8 +148,8 @@ fn a_lease_granted_by_three_of_five_is_soon_on_all() {
     world.finish(guard.release()).unwrap();
 }
 
-/// The control: without repair another client gets it. Its number is larger, and the first holder
-/// is notified.
+/// The control: without repair another client gets it. Its fencing token is larger, and the first
+/// holder is notified.
 #[test]
 fn without_repair_the_loss_of_one_more_server_gives_the_lock_away() {
     let world = World::new();

@@ -78,7 +78,7 @@ fn a_migration_keeps_one_holder_its_lease_and_its_waiter() {
 fn a_grant_during_a_migration_follows_the_last_fencing_token() {
     let world = World::new();
     let (cluster, _, target) = shards(&world);
-    // Without the fence key, the target would take a lower number from its clock.
+    // Without the fence key, the target would take a lower fencing token from its clock.
     target.step_clock_ms(-60_000);
     let alice = world.client("alice", &cluster.url());
     let bob = world.client("bob", &cluster.url());

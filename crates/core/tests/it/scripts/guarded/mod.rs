@@ -45,10 +45,10 @@ impl Guarded {
         let mut keys: Command = self.commands.iter().map(|command| command[1].clone()).collect();
         let receipt_ms = if self.id.is_some() { RECEIPT_MS } else { 0 };
         let mut arguments = words(&format!("{} {receipt_ms}", self.grants.len()));
-        for (lock, token, number) in &self.grants {
+        for (lock, token, fencing_token) in &self.grants {
             keys.extend([lock.as_bytes().to_vec(), wire::fence_key(lock)]);
             let digest = sha1_smol::Sha1::from(token.as_bytes()).digest();
-            arguments.extend(words(&format!("{digest} {number}")));
+            arguments.extend(words(&format!("{digest} {fencing_token}")));
         }
         keys.extend(self.receipt());
         for command in &self.commands {

@@ -78,7 +78,7 @@ fn a_release_hands_the_lock_to_the_first_live_waiter() {
 fn each_waiter_sets_the_length_of_its_grant_until_its_entry_is_outdated() {
     let entry = Entry { channel: live(1), grant_ttl: ttl(5_000) };
     let unnumbered =
-        Notification::Grant { to: live(1), token: carol().as_str().into(), number: None };
+        Notification::Grant { to: live(1), token: carol().as_str().into(), fencing_token: None };
     let cases = [
         ("half as old as its TTL", 2_500_000, 5_000, grant(1, &carol())),
         ("older", 2_500_001, 1_000, unnumbered),
@@ -107,7 +107,7 @@ fn a_drawn_ticket_is_outdated_only_after_its_whole_ttl() {
         ("a whole millisecond by chance", whole_ms - 4_999_000, &[], 1_000),
     ];
     check(&cases.map(|(name, ticket, marks, ttl_ms)| {
-        let number = (ttl_ms == 5_000).then(|| number(NOW));
+        let fencing_token = (ttl_ms == 5_000).then(|| fencing_token(NOW));
         let left = if marks.is_empty() { nothing() } else { queue(marks, 70_000) };
         Case(
             name,
@@ -115,7 +115,11 @@ fn a_drawn_ticket_is_outdated_only_after_its_whole_ttl() {
             release(),
             handed_over(Release::Released(alice())),
             [token(&carol(), ttl_ms), fence(NOW, DAY + ttl_ms), left],
-            vec![Notification::Grant { to: live(1), token: carol().as_str().into(), number }],
+            vec![Notification::Grant {
+                to: live(1),
+                token: carol().as_str().into(),
+                fencing_token,
+            }],
         )
     }));
 }
@@ -130,7 +134,7 @@ fn a_hand_over_has_its_own_number() {
             release(),
             handed_over(Release::Released(alice())),
             [token(&carol(), 1_000), fence(NOW + 6, DAY + 1_000), nothing()],
-            vec![numbered_grant(1, &carol(), number(NOW + 6))],
+            vec![numbered_grant(1, &carol(), fencing_token(NOW + 6))],
         ),
         Case(
             "there is none: nobody is served, and the lock is given up all the same",

@@ -13,7 +13,7 @@ fn inspect_lists_waiters_in_order() {
     let row = |name, waiting: Seen, waiters: Vec<Waiter>| {
         let mut inspection = wire::inspection(NOW, Source::Primary);
         inspection.held = Some(held(bob(), Some(500)));
-        inspection.last_number = Some(number(7));
+        inspection.last_number = Some(fencing_token(7));
         inspection.waiting = Some(u64::try_from(waiters.len()).unwrap());
         inspection.waiters = waiters;
         let keys = [token(&theirs(), 500), fence(7, 5_000), waiting];
@@ -44,13 +44,13 @@ fn inspect_lists_waiters_in_order() {
 /// `inspect` does not report a lock as free if an acquire would be refused.
 #[test]
 fn inspect_reports_what_prevents_a_grant() {
-    let row = |name, number_at: Seen, queue_at: Seen, fault| {
+    let row = |name, fencing_token_at: Seen, queue_at: Seen, fault| {
         let mut inspection = wire::inspection(NOW, Source::Primary);
-        let is_last = number_at == fence(FencingToken::MAX.get(), 500);
+        let is_last = fencing_token_at == fence(FencingToken::MAX.get(), 500);
         inspection.last_number = is_last.then_some(FencingToken::MAX);
         inspection.waiting = Some(0);
         inspection.fault = Some(fault);
-        let keys = [nothing(), number_at, queue_at];
+        let keys = [nothing(), fencing_token_at, queue_at];
         Case(name, keys.clone(), inspect(), Reply::Inspected(inspection), keys, vec![])
     };
     check(&[

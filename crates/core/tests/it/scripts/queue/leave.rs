@@ -14,7 +14,7 @@ fn leave(entries: &[Entry], leave_tombstone: bool) -> Op {
         entries: entries.to_vec(),
         leave_tombstone,
         cool_down: None,
-        number: None,
+        fencing_token: None,
         timeouts: None,
     }
 }
@@ -115,13 +115,13 @@ fn a_waiter_that_leaves_may_name_any_number_of_entries() {
 #[test]
 fn a_waiter_that_leaves_does_not_hand_the_lock_to_itself() {
     let waiting = [waits(5, &ours(), live(0)), waits(6, &carol(), live(1))];
-    let [lock, number] = served(&carol());
+    let [lock, fencing_token] = served(&carol());
     check(&[Case(
         "free, and the first leaves: the second is served",
         [nothing(), fence(7, 5_000), queue(&waiting, 70_000)],
         leave(&[entry(live(0))], false),
         Reply::Released(Released { release: Release::Free, next: Next::Waiter }),
-        [lock, number, nothing()],
+        [lock, fencing_token, nothing()],
         vec![grant(1, &carol())],
     )]);
 }
@@ -202,14 +202,14 @@ fn a_second_release_reports_already_released() {
         ),
         free("more than a minute ago", &[given_up(60_000)], Release::Free, not_given_up),
     ]);
-    let [lock, number] = served(&carol());
+    let [lock, fencing_token] = served(&carol());
     let waiting = waits(6, &carol(), live(1));
     check(&[Case(
         "nobody has it, and another waits",
         [nothing(), fence(7, 5_000), queue(&[waiting, mine(5), given_up(5)], 70_000)],
         leave(&[], false),
         Reply::Released(Released { release: Release::AlreadyReleased, next: Next::Waiter }),
-        [lock, number, queue(&both, 70_000)],
+        [lock, fencing_token, queue(&both, 70_000)],
         vec![grant(1, &carol())],
     )]);
 }

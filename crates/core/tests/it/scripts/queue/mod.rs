@@ -120,18 +120,22 @@ fn queued(held: Held, ticket: u64, position: u64) -> Reply {
     queued_after(7, held, ticket, position)
 }
 
-fn queued_after(last_number: u64, held: Held, ticket: u64, position: u64) -> Reply {
+fn queued_after(last_fencing_token: u64, held: Held, ticket: u64, position: u64) -> Reply {
     let ticket = wire::ticket(ticket).unwrap();
-    let last_number = Some(number(last_number));
-    Reply::Queued { held, ticket, position, last_number, spread: None }
+    let last_fencing_token = Some(fencing_token(last_fencing_token));
+    Reply::Queued { held, ticket, position, last_fencing_token, spread: None }
 }
 
 fn grant(connection: usize, token: &Token) -> Notification {
-    numbered_grant(connection, token, number(NOW))
+    numbered_grant(connection, token, fencing_token(NOW))
 }
 
-fn numbered_grant(connection: usize, token: &Token, number: FencingToken) -> Notification {
-    Notification::Grant { to: live(connection), token: token.as_str().into(), number: Some(number) }
+fn numbered_grant(connection: usize, token: &Token, fencing_token: FencingToken) -> Notification {
+    Notification::Grant {
+        to: live(connection),
+        token: token.as_str().into(),
+        fencing_token: Some(fencing_token),
+    }
 }
 
 fn successor_watch(connection: usize, token: &Token, granted: usize) -> Notification {
@@ -145,7 +149,7 @@ fn reminder(connection: usize, token: &Token, after_ms: u64) -> Notification {
     Notification::read(&live(connection), &format!("w {} {after_ms} ?", token.as_str())).unwrap()
 }
 
-/// The lock of a served waiter, for its provisional grant, and its number.
+/// The lock of a served waiter, for its provisional grant, and its fencing token.
 fn served(waiter: &Token) -> [Seen; 2] {
     [token(waiter, 1_000), fence(NOW, DAY + 1_000)]
 }

@@ -284,7 +284,7 @@ fn other_libraries_are_forgotten_with_the_last_waiter() {
         entries: vec![entry(live(0))],
         leave_tombstone: false,
         cool_down: None,
-        number: None,
+        fencing_token: None,
         timeouts: None,
     };
     let row = |name, before: &[_], after: Seen| {

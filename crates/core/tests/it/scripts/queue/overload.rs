@@ -88,7 +88,7 @@ fn told(ticket: u64, position: u64, spread_ms: Option<u64>) -> Reply {
         held: held(bob(), Some(500)),
         ticket: wire::ticket(ticket).unwrap(),
         position,
-        last_number: Some(number(NOW - 7)),
+        last_fencing_token: Some(fencing_token(NOW - 7)),
         spread: spread_ms.map(Duration::from_millis),
     }
 }
@@ -111,14 +111,14 @@ fn a_crowd_begins_and_prolongs_an_overload() {
 
 #[test]
 fn a_crowds_mark_outlasts_its_only_entry() {
-    let [lock, number, _] = keys(&[]);
+    let [lock, fencing_token, _] = keys(&[]);
     let marks = queue(&[ends(SECOND, OVERLOADED), draws(0)], EXTRA);
     check(&[Case(
         "the queue gets a TTL again",
         keys(&[&[waits(5, &ours(), live(0))]]),
         report(8, 1_000),
         released(Release::Other(bob())),
-        [lock, number, marks],
+        [lock, fencing_token, marks],
         vec![],
     )]);
 }
@@ -163,13 +163,13 @@ fn three_wasted_grants_in_a_row_begin_an_overload() {
             if members.is_empty() { nothing() } else { queue(&members, 70_000) }
         };
         let before = sorted(&[before, &[waits(5, &carol(), live(1))]].concat());
-        let [lock, number] = served(&carol());
+        let [lock, fencing_token] = served(&carol());
         Case(
             name,
             [token(&ours(), 500), fence(7, 5_000), before],
             op,
             Reply::Released(Released { release: Release::Released(alice()), next: Next::Waiter }),
-            [lock, number, sorted(after)],
+            [lock, fencing_token, sorted(after)],
             vec![grant(1, &carol())],
         )
     };

@@ -150,9 +150,9 @@ fn waiters_are_served_in_the_order_of_their_tickets() {
 
 #[test]
 fn a_waiter_confirms_with_the_number_of_the_hand_over() {
-    let number = fence(7, DAY + 1_000);
+    let fencing_token = fence(7, DAY + 1_000);
     let row = |name, pttl, after| {
-        let before = [token(&ours(), pttl), number.clone(), nothing()];
+        let before = [token(&ours(), pttl), fencing_token.clone(), nothing()];
         let after = [token(&ours(), after), fence(7, DAY + 10_000), nothing()];
         Case(name, before, join(with_ticket(5)), granted(7), after, vec![])
     };

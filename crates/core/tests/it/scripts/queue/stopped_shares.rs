@@ -55,9 +55,9 @@ fn asks_again(token: &Token) -> String {
     reminder(STOPPED, token, 1).text()
 }
 
-/// A share gets its number when it confirms the grant.
+/// A share gets its fencing token when it confirms the grant.
 fn admitted(token: &Token) -> String {
-    numbered_grant(RUNNING, token, number(1)).text()
+    numbered_grant(RUNNING, token, fencing_token(1)).text()
 }
 
 #[test]

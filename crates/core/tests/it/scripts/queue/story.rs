@@ -46,7 +46,7 @@ impl Person {
             entries,
             leave_tombstone: false,
             cool_down: None,
-            number: None,
+            fencing_token: None,
             timeouts: None,
         };
         let Ok(Reply::Released(Released { release: Release::Released(_), next })) = node.ask(&op)
@@ -63,8 +63,8 @@ impl Person {
     }
 
     fn is_granted(&mut self, node: &mut Node, suspect: Option<Channel>) -> FencingToken {
-        let Reply::Granted(number) = self.come(node, suspect) else { panic!("not granted") };
-        number
+        let Reply::Granted(fencing_token) = self.come(node, suspect) else { panic!("not granted") };
+        fencing_token
     }
 }
 
@@ -75,9 +75,9 @@ fn received(node: &mut Node, listeners: &mut Listeners) -> Vec<String> {
     listeners.published().into_iter().map(|(_, text)| text).collect()
 }
 
-fn number_at(fence: &Seen) -> FencingToken {
+fn fencing_token_at(fence: &Seen) -> FencingToken {
     let digits = String::from_utf8(fence.value.clone().unwrap()).unwrap();
-    number(digits.parse().unwrap())
+    fencing_token(digits.parse().unwrap())
 }
 
 #[test]
@@ -110,7 +110,7 @@ fn a_lock_passes_from_waiter_to_waiter_in_ticket_order() {
         assert_eq!(alice.release(node), Next::Waiter, "{kind}");
         let seen = node.read_keys(&[lock()]).0;
         assert_eq!(seen[0], token(&bob.token, 1_000), "{kind}: his for a provisional grant");
-        let handed = number_at(&seen[1]);
+        let handed = fencing_token_at(&seen[1]);
         let notified = numbered_grant(1, &bob.token, handed);
         let expected = [notified, successor_watch(2, &carol.token, 1)];
         assert_eq!(received(node, subscribers), texts(&expected), "{kind}");
@@ -127,20 +127,20 @@ fn a_lock_passes_from_waiter_to_waiter_in_ticket_order() {
         bob.waits(node, 0);
         dave.waits(node, 1);
         assert_eq!(carol.release(node), Next::Waiter, "{kind}");
-        let handed = number_at(&node.read_keys(&[lock()]).0[1]);
+        let handed = fencing_token_at(&node.read_keys(&[lock()]).0[1]);
         let notified = numbered_grant(1, &bob.token, handed);
         let expected = [notified, successor_watch(3, &dave.token, 1)];
         assert_eq!(received(node, subscribers), texts(&expected), "{kind}");
 
-        // He confirms, and gets the full TTL and the number of the hand-over.
+        // He confirms, and gets the full TTL and the fencing token of the hand-over.
         let confirmed = bob.is_granted(node, None);
         assert_eq!(confirmed, handed, "{kind}");
         assert!(confirmed > third, "{kind}");
         assert_eq!(node.read_keys(&[lock()]).0[0], token(&bob.token, 10_000), "{kind}");
 
-        // Dave is the last. Only the number remains.
+        // Dave is the last. Only the fencing token remains.
         assert_eq!(bob.release(node), Next::Waiter, "{kind}");
-        let last = number_at(&node.read_keys(&[lock()]).0[1]);
+        let last = fencing_token_at(&node.read_keys(&[lock()]).0[1]);
         assert_eq!(
             received(node, subscribers),
             texts(&[numbered_grant(3, &dave.token, last)]),

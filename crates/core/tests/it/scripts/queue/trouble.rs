@@ -22,8 +22,8 @@ fn a_server_out_of_memory_hands_locks_over_and_accepts_no_waiter() {
         let handed =
             Reply::Released(Released { release: Release::Released(alice()), next: Next::Waiter });
         assert_eq!(node.ask(&release()), Ok(handed), "{kind}");
-        let [lock_, number] = served(&carol());
-        let keys = vec![lock_, number, nothing()];
+        let [lock_, fencing_token] = served(&carol());
+        let keys = vec![lock_, fencing_token, nothing()];
         assert_eq!(node.read_all_keys(&[lock()]), (keys.clone(), 2), "{kind}");
 
         let refused = node.ask(&join(first_time())).unwrap_err();
@@ -38,7 +38,7 @@ fn a_server_out_of_memory_hands_locks_over_and_accepts_no_waiter() {
             entries: Vec::new(),
             leave_tombstone: true,
             cool_down: None,
-            number: None,
+            fencing_token: None,
             timeouts: None,
         };
         assert!(matches!(node.ask(&op), Ok(Reply::Released(_))), "{kind}");
@@ -89,21 +89,22 @@ fn other_data_at_the_queues_key_does_not_prevent_a_cool_down() {
 
 #[test]
 fn a_user_without_a_queue_command_can_still_release() {
-    let [_, number, _] = before();
-    let given_up = |number: &Seen, queue| (Next::Nobody, [nothing(), number.clone(), queue]);
-    let [lock_, number_] = served(&carol());
+    let [_, fencing_token, _] = before();
+    let given_up =
+        |fencing_token: &Seen, queue| (Next::Nobody, [nothing(), fencing_token.clone(), queue]);
+    let [lock_, fencing_token_] = served(&carol());
     for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         let _listeners = Listeners::start(&node.server);
         for (rule, (next, after)) in [
             // No waiter can be notified, so none is served. Waiters poll.
-            ("-pubsub", given_up(&number, nothing())),
-            // The waiter's number was written, and is not used again.
-            ("-publish", given_up(&number_, nothing())),
-            ("resetchannels", given_up(&number_, nothing())),
-            ("-zpopmin", (Next::Waiter, [lock_.clone(), number_.clone(), nothing()])),
-            ("-zrange", (Next::Waiter, [lock_.clone(), number_.clone(), nothing()])),
-            ("-exists", (Next::Waiter, [lock_.clone(), number_.clone(), nothing()])),
+            ("-pubsub", given_up(&fencing_token, nothing())),
+            // The waiter's fencing token was written, and is not used again.
+            ("-publish", given_up(&fencing_token_, nothing())),
+            ("resetchannels", given_up(&fencing_token_, nothing())),
+            ("-zpopmin", (Next::Waiter, [lock_.clone(), fencing_token_.clone(), nothing()])),
+            ("-zrange", (Next::Waiter, [lock_.clone(), fencing_token_.clone(), nothing()])),
+            ("-exists", (Next::Waiter, [lock_.clone(), fencing_token_.clone(), nothing()])),
         ] {
             node.reset();
             put(&mut node, &before());
@@ -133,9 +134,9 @@ fn release_after_waiting() -> Op {
 #[test]
 fn a_holder_that_has_waited_releases_in_spite_of_refusals() {
     let usual = |[lock_, _, waiting]: [Seen; 3]| [lock_, fence(NOW - 1, 5_000), waiting];
-    let [lock_, number] = served(&carol());
-    let handed = (Next::Waiter, [lock_, number.clone(), nothing()]);
-    let untold = (Next::Nobody, [nothing(), number, nothing()]);
+    let [lock_, fencing_token] = served(&carol());
+    let handed = (Next::Waiter, [lock_, fencing_token.clone(), nothing()]);
+    let untold = (Next::Nobody, [nothing(), fencing_token, nothing()]);
     let unheard = (Next::Nobody, [nothing(), fence(NOW - 1, 5_000), nothing()]);
     let deny = |rule| vec!["ACL", "SETUSER", "poor", rule];
     for kind in ServerKind::ALL {
@@ -192,15 +193,15 @@ fn a_release_fails_where_its_tombstone_is_refused() {
         entries: Vec::new(),
         leave_tombstone: true,
         cool_down: None,
-        number: None,
+        fencing_token: None,
         timeouts: None,
     };
-    let [lock_, number, waiting] = before();
+    let [lock_, fencing_token, waiting] = before();
     for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         for holder in [nothing(), token(&theirs(), 500)] {
             node.reset();
-            put(&mut node, &[holder, number.clone(), waiting.clone()]);
+            put(&mut node, &[holder, fencing_token.clone(), waiting.clone()]);
             assert!(node.cmd(&["CONFIG", "SET", "min-replicas-to-write", "1"]).is_ok());
             let cut_off = node.ask(&leave_tombstone).unwrap_err();
             assert!(node.cmd(&["CONFIG", "SET", "min-replicas-to-write", "0"]).is_ok());
@@ -213,23 +214,23 @@ fn a_release_fails_where_its_tombstone_is_refused() {
         }
         // The script still releases the holder's lock, since others wait for it.
         node.reset();
-        put(&mut node, &[lock_.clone(), number.clone()]);
+        put(&mut node, &[lock_.clone(), fencing_token.clone()]);
         assert!(node.cmd(&["ACL", "SETUSER", "default", "-zadd"]).is_ok());
         assert_eq!(node.ask(&leave_tombstone), Ok(released(Release::Released(alice()))), "{kind}");
         assert!(node.cmd(&["ACL", "SETUSER", "default", "+@all"]).is_ok());
-        assert_eq!(node.read_keys(&[lock()]).0, [nothing(), number.clone()], "{kind}");
+        assert_eq!(node.read_keys(&[lock()]).0, [nothing(), fencing_token.clone()], "{kind}");
     }
 }
 
 #[test]
 fn a_value_that_is_no_queue_stops_joins_and_no_releases() {
-    let number = || fence(7, DAY + 1_000);
+    let fencing_token = || fence(7, DAY + 1_000);
     let free = || nothing();
     let mine = |pttl| token(&ours(), pttl);
     let bobs = || token(&theirs(), 500);
     for odd in [hash(NO_END), hash(500), text("x", 500)] {
         let row = |name, lock, op, reply, after| {
-            let keys = |lock| [lock, number(), odd.clone()];
+            let keys = |lock| [lock, fencing_token(), odd.clone()];
             Case(name, keys(lock), op, reply, keys(after), vec![])
         };
         let fault = || Reply::Faulty(FenceFault::Queue);
@@ -240,7 +241,7 @@ fn a_value_that_is_no_queue_stops_joins_and_no_releases() {
             entries: vec![entry(live(0))],
             leave_tombstone: true,
             cool_down: None,
-            number: None,
+            fencing_token: None,
             timeouts: None,
         };
         let done = || released(Release::Released(alice()));

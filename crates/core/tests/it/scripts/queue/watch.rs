@@ -53,7 +53,7 @@ impl LongQueue {
             entries: vec![entry(live(if self.is_own { 0 } else { 3 }))],
             leave_tombstone: false,
             cool_down: None,
-            number: None,
+            fencing_token: None,
             timeouts: None,
         }
     }

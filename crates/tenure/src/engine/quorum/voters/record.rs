@@ -42,7 +42,7 @@ struct LoggedStates {
     hidden: bool,
     /// The server is a replica.
     not_primary: bool,
-    /// The last number is far ahead of the server's clock.
+    /// The last fencing token is far ahead of the server's clock.
     number_ahead: bool,
 }
 
@@ -186,8 +186,8 @@ impl VoterRecord {
         Err(self.error(NodeErrorKind::Restarted).with_source(why).eligible_in(left))
     }
 
-    /// The error if the node's last number is far ahead of its clock. Logged each time this state
-    /// begins.
+    /// The error if the node's last fencing token is far ahead of its clock. Logged each time this
+    /// state begins.
     pub(super) fn counter_error(
         &mut self,
         last: Option<FencingToken>,

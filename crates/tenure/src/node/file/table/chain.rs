@@ -128,11 +128,29 @@ impl Chain<'_> {
 }
 
 fn write(put: &mut Statement<'_>, key: &[u8], record: &StoredLock) -> Result<(), Fault> {
-    let StoredLock { next, boot, token, token_ends, life, number, number_ends, queue_ends } =
-        record;
+    let StoredLock {
+        next,
+        boot,
+        token,
+        token_ends,
+        life,
+        fencing_token,
+        fencing_token_ends,
+        queue_ends,
+    } = record;
     let sum = record.sum(key);
-    let values =
-        params![key, next, boot, token, token_ends, life, number, number_ends, queue_ends, sum];
+    let values = params![
+        key,
+        next,
+        boot,
+        token,
+        token_ends,
+        life,
+        fencing_token,
+        fencing_token_ends,
+        queue_ends,
+        sum
+    ];
     put.execute(values)?;
     Ok(())
 }

@@ -22,7 +22,8 @@ pub(super) fn is_in(transaction: &Transaction<'_>) -> rusqlite::Result<bool> {
         && columns("queue")? == "key score member")
 }
 
-/// Replaces the tables by those that `tables` creates, with the same locks, waiters and numbers.
+/// Replaces the tables by those that `tables` creates, with the same locks, waiters and fencing
+/// tokens.
 pub(super) fn convert(
     transaction: &Transaction<'_>,
     boot: &Boot,
@@ -63,8 +64,8 @@ fn locks(transaction: &Transaction<'_>, boot: &Boot) -> Result<Vec<(Vec<u8>, Sto
     let read = |row: &rusqlite::Row<'_>| {
         let mut lock = StoredLock {
             boot: Some(boot.id().to_owned()),
-            number: row.get("number")?,
-            number_ends: full_life,
+            fencing_token: row.get("number")?,
+            fencing_token_ends: full_life,
             ..StoredLock::default()
         };
         // In layout 1, leases and queues ended with their boot.
@@ -72,7 +73,7 @@ fn locks(transaction: &Transaction<'_>, boot: &Boot) -> Result<Vec<(Vec<u8>, Sto
             lock.token = row.get("token")?;
             lock.token_ends = row.get("token_ends_ms")?;
             lock.life = lock.token_ends.saturating_sub(now).max(0);
-            lock.number_ends = full_life.max(row.get("number_ends_ms")?);
+            lock.fencing_token_ends = full_life.max(row.get("number_ends_ms")?);
             lock.queue_ends = row.get("queue_ends_ms")?;
         }
         Ok((row.get("key")?, lock))

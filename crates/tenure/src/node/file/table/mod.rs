@@ -30,9 +30,9 @@ pub(super) struct StoredTable<'a> {
     /// Whether a channel has a subscriber.
     pub(super) present: &'a dyn Fn(&Channel) -> bool,
     pub(super) wrote: Cell<bool>,
-    /// No number of an earlier boot was larger.
+    /// No fencing token of an earlier boot was larger.
     pub(super) floor: u64,
-    /// The largest fencing number that this transaction has granted.
+    /// The largest fencing token that this transaction has granted.
     pub(super) granted: Cell<u64>,
 }
 
@@ -92,8 +92,9 @@ impl StoredTable<'_> {
         Ok(KeyPage { keys: in_use.map(|(key, _)| key).collect(), next })
     }
 
-    /// Like [`StoredTable::with`], for a step that may grant the lock. Its number is above the
-    /// floor, even if a power loss has taken the last number, and the clock is behind it.
+    /// Like [`StoredTable::with`], for a step that may grant the lock. Its fencing token is above
+    /// the floor, even if a power loss has taken the last fencing token, and the clock is behind
+    /// it.
     pub(super) fn with_grant<T>(
         &self,
         key: &LockKey,
@@ -102,18 +103,18 @@ impl StoredTable<'_> {
         self.with(key, |row| {
             row.expire(self.at);
             let own = row.fence.clone();
-            if self.floor >= self.at.wall_us && last_number(row) < Some(signed(self.floor)) {
+            if self.floor >= self.at.wall_us && last_fencing_token(row) < Some(signed(self.floor)) {
                 let floor = StoredValue::Bytes(self.floor.to_string().into_bytes());
                 row.fence = Some(Stored { value: floor, ends_ms: Some(self.at.ttl_ms) });
             }
-            let before = last_number(row);
+            let before = last_fencing_token(row);
             let answer = step(row);
-            match last_number(row) {
-                Some(number) if Some(number) != before => {
-                    self.granted.set(self.granted.get().max(number.unsigned_abs()));
+            match last_fencing_token(row) {
+                Some(fencing_token) if Some(fencing_token) != before => {
+                    self.granted.set(self.granted.get().max(fencing_token.unsigned_abs()));
                 }
-                // Without a grant, the floor is not the number of the holder.
-                _ if before != own.as_ref().and_then(number) => row.fence = own,
+                // Without a grant, the floor is not the fencing token of the holder.
+                _ if before != own.as_ref().and_then(fencing_token) => row.fence = own,
                 _ => {}
             }
             answer
@@ -142,12 +143,13 @@ impl StoredTable<'_> {
     /// The row as stored, without its shares, and with times on the clock of its own boot.
     fn stored(&self, key: &LockKey, found: &Found) -> Result<Row, Fault> {
         let Found::Here(record) = found else { return Ok(Row::default()) };
-        let number = record.number.map(|number| number.to_string().into_bytes());
+        let fencing_token =
+            record.fencing_token.map(|fencing_token| fencing_token.to_string().into_bytes());
         let members = if record.queue_ends > 0 { self.load_queue(key)? } else { BTreeSet::new() };
         let queue = (!members.is_empty()).then_some(StoredValue::Sorted(members));
         Ok(Row {
             lock: value(record.token.clone().map(StoredValue::Bytes), record.token_ends),
-            fence: value(number.map(StoredValue::Bytes), record.number_ends),
+            fence: value(fencing_token.map(StoredValue::Bytes), record.fencing_token_ends),
             queue: value(queue, record.queue_ends),
             shares: None,
         })
@@ -161,11 +163,11 @@ impl StoredTable<'_> {
             return false;
         }
         let lease_ends = self.at.ttl_ms + record.life.unsigned_abs();
-        let number_ends = lease_ends + Retention::DAY.as_millis();
+        let fencing_token_ends = lease_ends + Retention::DAY.as_millis();
         let parts = [
             (&mut row.lock, lease_ends),
-            (&mut row.fence, number_ends),
-            (&mut row.queue, number_ends),
+            (&mut row.fence, fencing_token_ends),
+            (&mut row.queue, fencing_token_ends),
         ];
         for (part, ends) in parts {
             if let Some(stored) = part {
@@ -250,8 +252,8 @@ impl StoredTable<'_> {
             token: row.lock.as_ref().and_then(bytes).map(<[u8]>::to_vec),
             token_ends,
             life,
-            number: last_number(row),
-            number_ends: ends_ms(row.fence.as_ref()),
+            fencing_token: last_fencing_token(row),
+            fencing_token_ends: ends_ms(row.fence.as_ref()),
             queue_ends: ends_ms(row.queue.as_ref()),
         };
         match before {
@@ -317,11 +319,11 @@ fn bytes(stored: &Stored) -> Option<&[u8]> {
     }
 }
 
-fn last_number(row: &Row) -> Option<i64> {
-    row.fence.as_ref().and_then(number)
+fn last_fencing_token(row: &Row) -> Option<i64> {
+    row.fence.as_ref().and_then(fencing_token)
 }
 
-fn number(fence: &Stored) -> Option<i64> {
+fn fencing_token(fence: &Stored) -> Option<i64> {
     std::str::from_utf8(bytes(fence)?).ok()?.parse().ok()
 }
 

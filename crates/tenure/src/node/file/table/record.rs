@@ -13,8 +13,8 @@ pub(super) struct StoredLock {
     pub(super) token_ends: i64,
     /// The remaining time of the lease when it was last written.
     pub(super) life: i64,
-    pub(super) number: Option<i64>,
-    pub(super) number_ends: i64,
+    pub(super) fencing_token: Option<i64>,
+    pub(super) fencing_token_ends: i64,
     pub(super) queue_ends: i64,
 }
 
@@ -28,8 +28,8 @@ impl StoredLock {
             token: row.get(3)?,
             token_ends: row.get(4)?,
             life: row.get(5)?,
-            number: row.get(6)?,
-            number_ends: row.get(7)?,
+            fencing_token: row.get(6)?,
+            fencing_token_ends: row.get(7)?,
             queue_ends: row.get(8)?,
         };
         let is_sound = row.get::<_, i64>(9)? == record.sum(&key);
@@ -38,15 +38,25 @@ impl StoredLock {
 
     /// The checksum of the key and all other fields.
     pub(super) fn sum(&self, key: &[u8]) -> i64 {
-        let Self { next, boot, token, number, token_ends, life, number_ends, queue_ends } = self;
-        let number = number.map(i64::to_le_bytes);
-        let times = [token_ends, life, number_ends, queue_ends].map(|time| time.to_le_bytes());
+        let Self {
+            next,
+            boot,
+            token,
+            fencing_token,
+            token_ends,
+            life,
+            fencing_token_ends,
+            queue_ends,
+        } = self;
+        let fencing_token = fencing_token.map(i64::to_le_bytes);
+        let times =
+            [token_ends, life, fencing_token_ends, queue_ends].map(|time| time.to_le_bytes());
         sum([
             Some(key),
             next.as_deref(),
             boot.as_deref().map(str::as_bytes),
             token.as_deref(),
-            number.as_ref().map(<[u8; 8]>::as_slice),
+            fencing_token.as_ref().map(<[u8; 8]>::as_slice),
             Some(times.as_flattened()),
         ])
     }

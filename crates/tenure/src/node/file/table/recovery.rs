@@ -17,7 +17,7 @@ use super::{
 };
 use crate::node::file::boot::Boot;
 
-/// Leaves an intact table. Returns the largest fencing number in it.
+/// Leaves an intact table. Returns the largest fencing token in it.
 ///
 /// # Errors
 ///

@@ -420,7 +420,7 @@ mod tests {
         let wake = ChannelMessage::Notification(Notification::Grant {
             to: pubsub.channel().clone(),
             token: "a@".into(),
-            number: Some(tenure_core::FencingToken::MAX),
+            fencing_token: Some(tenure_core::FencingToken::MAX),
         });
         let text = format!("g a@ {}", tenure_core::FencingToken::MAX);
         assert_eq!(pubsub.receive(now(), &fields(&["message", own, &text])), wake);

@@ -56,7 +56,7 @@ fn ops() -> Vec<Op> {
     let key = || LockKey::new("k").unwrap();
     let ttl = Ttl::new(std::time::Duration::from_secs(1)).unwrap();
     let token = wire::token(0, &HolderLabel::new("host/7").unwrap());
-    let number = tenure_core::FencingToken::new(9);
+    let fencing_token = tenure_core::FencingToken::new(9);
     let entry = tenure_core::Entry { channel: Channel::new(1), grant_ttl: ttl };
     let acquire = |proposal| Op::Acquire {
         key: key(),
@@ -75,13 +75,13 @@ fn ops() -> Vec<Op> {
     let poll = Poll { key: key(), token: token.clone(), entry };
     vec![
         acquire(None),
-        acquire(number),
+        acquire(fencing_token),
         Op::Confirm(Confirm {
             key: key(),
             token: token.clone(),
             policy: Default::default(),
             ttl,
-            number: number.unwrap(),
+            fencing_token: fencing_token.unwrap(),
         }),
         Op::Clock,
         Op::Inspect(Inspect { key: key(), allow_stale: false }),

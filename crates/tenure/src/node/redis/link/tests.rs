@@ -159,7 +159,7 @@ fn release(name: &str) -> Op {
         entries: Vec::new(),
         leave_tombstone: false,
         cool_down: None,
-        number: None,
+        fencing_token: None,
         timeouts: None,
     }
 }

@@ -79,7 +79,7 @@ fn a_server_whose_clock_stepped_has_no_vote() {
     assert!(why.starts_with("by 40.0 s forward"), "{why}");
 }
 
-/// That is why the resource checks numbers. It also shows that the test above can fail.
+/// That is why the resource checks fencing tokens. It also shows that the test above can fail.
 #[test]
 fn a_new_client_cannot_know_of_a_clock_step() {
     let world = World::new();
@@ -89,8 +89,8 @@ fn a_new_client_cannot_know_of_a_clock_step() {
     assert!(try_after_a_step(&world, &servers, &bob).unwrap().is_some());
 }
 
-/// The leases overlap, and nobody can prevent that. The numbers are still in order, so a resource
-/// that checks them stays consistent.
+/// The leases overlap, and nobody can prevent that. The fencing tokens are still in order, so a
+/// resource that checks them stays consistent.
 #[test]
 fn clock_steps_on_a_majority_leave_numbers_unique() {
     let world = World::new();
@@ -119,14 +119,14 @@ fn clocks_set_back_do_not_keep_a_released_lock() {
     let servers = world.quorum(5);
     let lock = warm_client(&world, "alice", &servers).lock(KEY).ttl(TTL);
     let guard = world.finish(lock.acquire()).unwrap();
-    let number = guard.fencing_token();
+    let fencing_token = guard.fencing_token();
 
     servers.iter().for_each(|server| server.step_clock_ms(-3_600_000));
 
     world.finish(guard.extend(TTL)).unwrap();
     world.finish(guard.release()).unwrap();
     becomes_free(&world, &servers);
-    assert!(holder(&world, &servers).fencing_token() > number);
+    assert!(holder(&world, &servers).fencing_token() > fencing_token);
 
     // A client that knew the clocks ignores the servers until every earlier lock has expired.
     let reports = world.finish(lock.nodes()).unwrap();

@@ -35,8 +35,8 @@ fn a_grant_of_an_ineligible_server_is_undone() {
     assert!(servers.is_free(QUEUE));
 }
 
-/// One server has a larger number. One was asked to adopt it and has lost the key. The third adopts
-/// it, but may have lost an earlier lock. So no majority has confirmed the number.
+/// One server has a larger fencing token. One was asked to adopt it and has lost the key. The third
+/// adopts it, but may have lost an earlier lock. So no majority has confirmed the fencing token.
 #[test]
 fn a_confirmation_of_an_ineligible_server_does_not_count() {
     for is_eligible in [false, true] {

@@ -1,9 +1,9 @@
-//! Servers whose numbers differ or are lost, and the number of a lease on them.
+//! Servers whose fencing tokens differ or are lost, and the fencing token of a lease on them.
 
 use tenure::Token;
 use tenure_world::{Server, World};
 
-use super::{ahead, next_number};
+use super::{ahead, next_fencing_token};
 use crate::{
     LONG, ms,
     quorum::{FENCE, KEY, catch_up, delete_key, flush, no_quorum, open, set},
@@ -16,8 +16,8 @@ fn token() -> Token {
     TOKEN.parse().unwrap()
 }
 
-fn set_number(server: &Server, number: u64) {
-    set(server, FENCE, &number.to_string());
+fn set_fencing_token(server: &Server, fencing_token: u64) {
+    set(server, FENCE, &fencing_token.to_string());
 }
 
 /// It may have granted the lock before or after the two others agreed.
@@ -28,8 +28,8 @@ fn a_node_that_granted_a_smaller_number_is_raised_to_the_number_of_the_lease() {
             let world = World::new();
             let servers = world.quorum(3);
             let ahead = ahead(&world);
-            servers.iter().for_each(|server| set_number(server, ahead));
-            set_number(&servers[behind], ahead - 5);
+            servers.iter().for_each(|server| set_fencing_token(server, ahead));
+            set_fencing_token(&servers[behind], ahead - 5);
             let alice = world.client("alice", &servers.url());
             let slow = if is_last { behind } else { (behind + 1) % 3 };
             alice.route_to(&servers[slow]).delay_replies(ms(1));
@@ -50,44 +50,44 @@ fn a_release_brings_the_number_to_every_node() {
     let servers = world.quorum(3);
     let alice = world.client("alice", &servers.url());
     let guard = world.finish(alice.lock(KEY).ttl(LONG).acquire()).unwrap();
-    let number = guard.fencing_token().get();
+    let fencing_token = guard.fencing_token().get();
     catch_up(&world);
-    set_number(&servers[1], 7);
+    set_fencing_token(&servers[1], 7);
 
     world.finish(guard.release()).unwrap();
 
     catch_up(&world);
-    assert_eq!(servers.having(FENCE, &number.to_string()), 3);
+    assert_eq!(servers.having(FENCE, &fencing_token.to_string()), 3);
 }
 
-/// One of the two available servers is behind: its number may belong to an earlier lease.
+/// One of the two available servers is behind: its fencing token may belong to an earlier lease.
 #[test]
 fn a_resumed_lease_has_no_smaller_number() {
     let world = World::new();
     let servers = world.quorum(3);
-    let number = ahead(&world);
+    let fencing_token = ahead(&world);
     for server in servers.iter() {
         set(server, KEY, TOKEN);
-        set_number(server, number);
+        set_fencing_token(server, fencing_token);
     }
-    set_number(&servers[0], number - 1);
+    set_fencing_token(&servers[0], fencing_token - 1);
     servers[2].kill();
 
     let alice = world.client("alice", &servers.url());
     let guard = world.finish(alice.lock(KEY).ttl(LONG).resume(token())).unwrap().unwrap();
 
-    assert_eq!(guard.fencing_token().get(), number);
-    assert_eq!(servers[0].get(FENCE), Some(number.to_string()));
+    assert_eq!(guard.fencing_token().get(), fencing_token);
+    assert_eq!(servers[0].get(FENCE), Some(fencing_token.to_string()));
     world.finish(guard.release()).unwrap();
 }
 
-/// One server with the number is not enough, either.
+/// One server with the fencing token is not enough, either.
 #[test]
 fn a_lease_without_a_majority_for_its_number_is_not_resumed() {
     let world = World::new();
     let servers = world.quorum(3);
     set(&servers[0], KEY, TOKEN);
-    set_number(&servers[0], ahead(&world));
+    set_fencing_token(&servers[0], ahead(&world));
     servers[1..].iter().for_each(Server::kill);
 
     let alice = world.client("alice", &servers.url());
@@ -105,21 +105,21 @@ fn inspect_reports_the_number_that_a_majority_knows() {
     catch_up(&world);
 
     // It was ahead of the two others when they agreed, and then loses the key.
-    set_number(&servers[1], ahead(&world));
+    set_fencing_token(&servers[1], ahead(&world));
     assert_eq!(world.finish(lock.inspect()).unwrap().last_number, Some(guard.fencing_token()));
     delete_key(&servers[1]);
     assert_eq!(world.finish(lock.inspect()).unwrap().last_number, Some(guard.fencing_token()));
     world.finish(guard.release()).unwrap();
 }
 
-/// Servers lose data, fail and fall behind in turn, but no number is ever smaller than an earlier
-/// one.
+/// Servers lose data, fail and fall behind in turn, but no fencing token is ever smaller than an
+/// earlier one.
 #[test]
 fn numbers_grow_over_flushes_restarts_and_clock_steps() {
     let world = World::new();
     let servers = world.quorum(3);
     let lock = world.client("alice", &servers.url()).lock(KEY).ttl(secs(5));
-    let mut last = next_number(&world, &lock);
+    let mut last = next_fencing_token(&world, &lock);
 
     for round in 0..12 {
         let server = &servers[round % 3];
@@ -134,7 +134,7 @@ fn numbers_grow_over_flushes_restarts_and_clock_steps() {
             }
             2 => server.freeze(),
             // What a clock leaves behind that was 1 000 s ahead.
-            _ => set_number(server, last.get() + 1_000_000_000),
+            _ => set_fencing_token(server, last.get() + 1_000_000_000),
         }
         let guard = match round % 5 {
             4 => world.finish(lock.steal()).unwrap(),

@@ -1,11 +1,11 @@
-//! The keys with the last numbers expire, and later numbers are still larger.
+//! The keys with the last fencing tokens expire, and later fencing tokens are still larger.
 
 use std::time::Duration;
 
 use tenure::Client;
 use tenure_world::World;
 
-use super::next_number;
+use super::next_fencing_token;
 use crate::{
     ms,
     quorum::{FENCE, KEY, catch_up},
@@ -30,11 +30,11 @@ fn many_names_leave_nothing_and_later_numbers_are_larger() {
     for do_clocks_step in [false, true] {
         let world = World::new();
         let servers = world.quorum(5);
-        let numbers = |client: &Client| {
-            NAMES.map(|name| next_number(&world, &client.lock(name).ttl(TTL).max_ttl(TTL)))
+        let fencing_tokens = |client: &Client| {
+            NAMES.map(|name| next_fencing_token(&world, &client.lock(name).ttl(TTL).max_ttl(TTL)))
         };
         let alice = world.client("alice", &servers.url());
-        let before = numbers(&alice);
+        let before = fencing_tokens(&alice);
         catch_up(&world);
         for server in servers.iter() {
             assert_eq!(server.keys().len(), 1 + NAMES.len(), "the marker and the numbers");
@@ -54,7 +54,7 @@ fn many_names_leave_nothing_and_later_numbers_are_larger() {
 
         assert!(servers.iter().all(|server| server.keys() == ["tenure:marker"]));
         for client in [&world.client("newcomer", &servers.url()), &alice] {
-            let after = numbers(client);
+            let after = fencing_tokens(client);
             assert!(after.iter().min() > before.iter().max(), "{after:?} after {before:?}");
         }
     }
@@ -67,8 +67,8 @@ fn a_host_clock_days_behind_makes_no_number_smaller() {
     let servers = world.quorum(5);
     let alice = world.client("alice", &servers.url());
     alice.step_clock_ms(-in_ms(3 * DAY));
-    let first = next_number(&world, &alice.lock(KEY).ttl(TTL));
-    let second = next_number(&world, &alice.lock(KEY).ttl(TTL));
+    let first = next_fencing_token(&world, &alice.lock(KEY).ttl(TTL));
+    let second = next_fencing_token(&world, &alice.lock(KEY).ttl(TTL));
     assert!(second > first);
     catch_up(&world);
 
@@ -77,7 +77,7 @@ fn a_host_clock_days_behind_makes_no_number_smaller() {
 
     let bob = world.client("bob", &servers.url());
     bob.step_clock_ms(-in_ms(3 * DAY));
-    let third = next_number(&world, &bob.lock(KEY).ttl(TTL));
+    let third = next_fencing_token(&world, &bob.lock(KEY).ttl(TTL));
     assert!(third > second, "{third} after {second}");
 }
 

@@ -1,4 +1,4 @@
-//! Each fencing number is larger than all earlier ones, whatever data the servers lose.
+//! Each fencing token is larger than all earlier ones, whatever data the servers lose.
 
 mod agreement;
 mod expiry;
@@ -9,7 +9,7 @@ use std::time::UNIX_EPOCH;
 use tenure::{FencingToken, Lock};
 use tenure_world::World;
 
-/// A number that is ten minutes ahead of the clocks, so that only the counters matter.
+/// A fencing token that is ten minutes ahead of the clocks, so that only the counters matter.
 pub(super) fn ahead(world: &World) -> u64 {
     let now_us = world.wall_clock().duration_since(UNIX_EPOCH).unwrap().as_micros();
     u64::try_from(now_us).unwrap() + 600_000_000
@@ -17,9 +17,9 @@ pub(super) fn ahead(world: &World) -> u64 {
 
 /// Acquires and releases the lock.
 #[track_caller]
-fn next_number(world: &World, lock: &Lock) -> FencingToken {
+fn next_fencing_token(world: &World, lock: &Lock) -> FencingToken {
     let guard = world.finish(lock.acquire()).unwrap();
-    let number = guard.fencing_token();
+    let fencing_token = guard.fencing_token();
     world.finish(guard.release()).unwrap();
-    number
+    fencing_token
 }

@@ -1,4 +1,4 @@
-//! Fencing numbers on several servers that are killed, stopped, full and cut off.
+//! Fencing tokens on several servers that are killed, stopped, full and cut off.
 
 use std::{cell::RefCell, rc::Rc, time::Duration};
 
@@ -16,16 +16,16 @@ use crate::{
 struct Hold {
     asked: Duration,
     acquired: Duration,
-    number: FencingToken,
+    fencing_token: FencingToken,
 }
 
-/// A holder that had the lock before another requested it has a smaller number, and no number is
-/// granted twice. Returns a pair that breaks this rule.
+/// A holder that had the lock before another requested it has a smaller fencing token, and no
+/// fencing token is granted twice. Returns a pair that breaks this rule.
 fn out_of_order(holds: &[Hold]) -> Option<(&Hold, &Hold)> {
     for (index, one) in holds.iter().enumerate() {
         for (other_index, other) in holds.iter().enumerate() {
-            let is_repeated = index != other_index && one.number == other.number;
-            let has_shrunk = one.acquired < other.asked && one.number > other.number;
+            let is_repeated = index != other_index && one.fencing_token == other.fencing_token;
+            let has_shrunk = one.acquired < other.asked && one.fencing_token > other.fencing_token;
             if is_repeated || has_shrunk {
                 return Some((one, other));
             }
@@ -92,7 +92,7 @@ fn numbers_are_unique_and_in_order_whatever_happens_to_two_nodes() {
             loop {
                 let asked = now();
                 let guard = lock.acquire_within(secs(60)).await.unwrap();
-                let hold = Hold { asked, acquired: now(), number: guard.fencing_token() };
+                let hold = Hold { asked, acquired: now(), fencing_token: guard.fencing_token() };
                 holds.borrow_mut().push(hold);
                 // While three are cut off the outcome is unknown. The client repeats the request
                 // until they reply.
@@ -140,10 +140,10 @@ fn one_round_trip_is_enough(world: &World, servers: &Quorum) {
 
 #[test]
 fn the_order_checker_finds_a_violation() {
-    let hold = |asked, acquired, number| Hold {
+    let hold = |asked, acquired, fencing_token| Hold {
         asked: secs(asked),
         acquired: secs(acquired),
-        number: FencingToken::new(number).unwrap(),
+        fencing_token: FencingToken::new(fencing_token).unwrap(),
     };
     let is_wrong = |holds: &[Hold]| out_of_order(holds).is_some();
     assert!(!is_wrong(&[hold(5, 6, 9), hold(0, 1, 3), hold(2, 3, 4)]));

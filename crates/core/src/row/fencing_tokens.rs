@@ -1,32 +1,32 @@
-//! The fencing numbers of one lock, in plain Rust.
+//! The fencing tokens of one lock, in plain Rust.
 
 use super::{NodeTime, Row, Stored, StoredValue, held, holds, is_string, raise};
 use crate::{
     Confirmation, CoolDown, FenceFault, FencingToken, Reply, Retention, Token, Ttl, is_far_ahead,
-    least_number, next_number,
+    least_fencing_token, next_fencing_token,
 };
 
 impl Row {
     /// Adds to the answer what the client needs for its next proposal.
     pub(super) fn voted(&self, at: NodeTime, reply: Reply) -> Reply {
-        let last_number = self.last_number().ok().flatten();
-        Reply::Voted { reply: Box::new(reply), last_number, wall_us: at.wall_us }
+        let last_fencing_token = self.last_fencing_token().ok().flatten();
+        Reply::Voted { reply: Box::new(reply), last_fencing_token, wall_us: at.wall_us }
     }
 
-    /// Raises the last number to this one if the token holds the lock.
+    /// Raises the last fencing token to this one if the token holds the lock.
     pub(super) fn confirm(
         &mut self,
         at: NodeTime,
         token: &Token,
         ttl: Ttl,
         retention: Retention,
-        number: FencingToken,
+        fencing_token: FencingToken,
     ) -> Confirmation {
         match &self.lock {
             None => Confirmation::Gone,
             Some(stored) if holds(stored, token) => {
-                match self.raise_number(at, number, ttl.as_millis(), retention) {
-                    Ok(number) => Confirmation::Ours(number),
+                match self.raise_fencing_token(at, fencing_token, ttl.as_millis(), retention) {
+                    Ok(fencing_token) => Confirmation::Ours(fencing_token),
                     Err(fault) => Confirmation::Faulty(fault),
                 }
             }
@@ -34,13 +34,18 @@ impl Row {
         }
     }
 
-    /// Raises the last number to that of a lease which its token releases. An invalid counter is
-    /// ignored, since the lock must be released in any case.
-    pub(super) fn agree(&mut self, at: NodeTime, number: FencingToken, retention: Retention) {
-        if let Ok(last) = self.last_number()
-            && last.is_none_or(|last| last < number)
+    /// Raises the last fencing token to that of a lease which its token releases. An invalid
+    /// counter is ignored, since the lock must be released in any case.
+    pub(super) fn agree(
+        &mut self,
+        at: NodeTime,
+        fencing_token: FencingToken,
+        retention: Retention,
+    ) {
+        if let Ok(last) = self.last_fencing_token()
+            && last.is_none_or(|last| last < fencing_token)
         {
-            _ = self.raise_number(at, number, 0, retention);
+            _ = self.raise_fencing_token(at, fencing_token, 0, retention);
         }
     }
 
@@ -57,32 +62,32 @@ impl Row {
             (Some(stored), Some(cool_down)) if holds(stored, &cool_down.token) => cool_down.ms,
             (Some(_), _) => return,
         };
-        let Ok(Some(last)) = self.last_number() else { return };
+        let Ok(Some(last)) = self.last_fencing_token() else { return };
         let ends_ms = at.ttl_ms + retention.fence_ms(lock_ms, last, at.wall_us);
         if let Some(fence) = &mut self.fence {
             fence.ends_ms = fence.ends_ms.map(|before| before.min(ends_ms));
         }
     }
 
-    /// Raises the last number to this one, and its TTL for a lock with `lock_ms` left. Returns
-    /// the last number. Refuses a number that is far ahead.
-    fn raise_number(
+    /// Raises the last fencing token to this one, and its TTL for a lock with `lock_ms` left.
+    /// Returns the last fencing token. Refuses a fencing token that is far ahead.
+    fn raise_fencing_token(
         &mut self,
         at: NodeTime,
-        number: FencingToken,
+        fencing_token: FencingToken,
         lock_ms: u64,
         retention: Retention,
     ) -> Result<FencingToken, FenceFault> {
-        let last = self.last_number()?;
-        if is_far_ahead(number, last, at.wall_us) {
+        let last = self.last_fencing_token()?;
+        if is_far_ahead(fencing_token, last, at.wall_us) {
             return Err(FenceFault::Ahead);
         }
-        let number = last.map_or(number, |last| last.max(number));
+        let fencing_token = last.map_or(fencing_token, |last| last.max(fencing_token));
         let ends_ms = self.fence.as_ref().and_then(|stored| stored.ends_ms);
-        let value = StoredValue::Bytes(number.to_string().into_bytes());
+        let value = StoredValue::Bytes(fencing_token.to_string().into_bytes());
         self.fence = Some(Stored { value, ends_ms });
-        raise(self.fence.as_mut(), at, retention.fence_ms(lock_ms, number, at.wall_us));
-        Ok(number)
+        raise(self.fence.as_mut(), at, retention.fence_ms(lock_ms, fencing_token, at.wall_us));
+        Ok(fencing_token)
     }
 
     pub(super) fn grant(
@@ -93,16 +98,16 @@ impl Row {
         retention: Retention,
         proposal: Option<FencingToken>,
     ) -> Reply {
-        match self.next_number(at, proposal) {
-            Ok(number) => {
-                self.set(at, token.as_bytes(), ttl_ms, retention, number);
-                Reply::Granted(number)
+        match self.next_fencing_token(at, proposal) {
+            Ok(fencing_token) => {
+                self.set(at, token.as_bytes(), ttl_ms, retention, fencing_token);
+                Reply::Granted(fencing_token)
             }
             Err(fault) => Reply::Faulty(fault),
         }
     }
 
-    /// Writes the fence key, then the lock. The caller has checked the number, so neither is
+    /// Writes the fence key, then the lock. The caller has checked the fencing token, so neither is
     /// written alone.
     pub(super) fn set(
         &mut self,
@@ -110,9 +115,9 @@ impl Row {
         token: &[u8],
         ttl_ms: u64,
         retention: Retention,
-        number: FencingToken,
+        fencing_token: FencingToken,
     ) {
-        self.set_number(at, ttl_ms, retention, number);
+        self.set_fencing_token(at, ttl_ms, retention, fencing_token);
         self.lock = Some(Stored {
             value: StoredValue::Bytes(token.to_vec()),
             ends_ms: Some(at.ttl_ms + ttl_ms),
@@ -120,16 +125,16 @@ impl Row {
     }
 
     /// Writes the fence key of a lock with this TTL.
-    pub(super) fn set_number(
+    pub(super) fn set_fencing_token(
         &mut self,
         at: NodeTime,
         ttl_ms: u64,
         retention: Retention,
-        number: FencingToken,
+        fencing_token: FencingToken,
     ) {
         self.fence = Some(Stored {
-            value: StoredValue::Bytes(number.to_string().into_bytes()),
-            ends_ms: Some(at.ttl_ms + retention.fence_ms(ttl_ms, number, at.wall_us)),
+            value: StoredValue::Bytes(fencing_token.to_string().into_bytes()),
+            ends_ms: Some(at.ttl_ms + retention.fence_ms(ttl_ms, fencing_token, at.wall_us)),
         });
     }
 
@@ -141,16 +146,16 @@ impl Row {
         }
     }
 
-    pub(super) fn next_number(
+    pub(super) fn next_fencing_token(
         &self,
         at: NodeTime,
         proposal: Option<FencingToken>,
     ) -> Result<FencingToken, FenceFault> {
-        let last = self.last_number()?.map_or(0, FencingToken::get);
-        next_number(last, least_number(proposal, at.wall_us))
+        let last = self.last_fencing_token()?.map_or(0, FencingToken::get);
+        next_fencing_token(last, least_fencing_token(proposal, at.wall_us))
     }
 
-    pub(super) fn last_number(&self) -> Result<Option<FencingToken>, FenceFault> {
+    pub(super) fn last_fencing_token(&self) -> Result<Option<FencingToken>, FenceFault> {
         let Some(stored) = &self.fence else { return Ok(None) };
         let StoredValue::Bytes(bytes) = &stored.value else { return Err(FenceFault::Type) };
         // Only digits, as scripts write them, and few enough for a double to represent the number
