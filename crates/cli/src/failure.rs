@@ -108,13 +108,13 @@ pub(crate) fn chain(error: &dyn Error) -> String {
     let mut before = text.clone();
     let mut source = error.source();
     while let Some(error) = source {
-        let words = error.to_string();
+        let error_text = error.to_string();
         // Some errors repeat the text of their cause, and some causes that of their error.
-        if !text.ends_with(&words) && !words.ends_with(&before) {
+        if !text.ends_with(&error_text) && !error_text.ends_with(&before) {
             text.push_str(": ");
-            text.push_str(&words);
+            text.push_str(&error_text);
         }
-        before = words;
+        before = error_text;
         source = error.source();
     }
     text

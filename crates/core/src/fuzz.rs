@@ -71,8 +71,8 @@ fn fuzz_wakes() {
 #[test]
 fn fuzz_redirections() {
     fuzz(check!(), "redirections", |input| {
-        let words = std::str::from_utf8(input).unwrap_or_default();
-        let redirection = Redirection::read(words, "seed");
+        let error_text = std::str::from_utf8(input).unwrap_or_default();
+        let redirection = Redirection::read(error_text, "seed");
         if let Some(Redirection::Moved(_, server) | Redirection::Ask(server)) = &redirection {
             assert!(server.port() != 0 && server.to_string().chars().all(Shown::is_plain));
         }

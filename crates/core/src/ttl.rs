@@ -186,7 +186,7 @@ mod tests {
 
     #[test]
     fn bad_lifetimes_name_value_and_bound() {
-        for (lifetime, words) in [
+        for (lifetime, error_text) in [
             (Duration::ZERO, "zero"),
             (Duration::from_micros(999), "999µs is below 1ms"),
             (ms(9), "9ms is below the minimum of 10ms"),
@@ -194,7 +194,7 @@ mod tests {
             (Duration::MAX, "above the maximum of 2^53 ms"),
         ] {
             let error = Ttl::new(lifetime).unwrap_err().to_string();
-            assert!(error.contains(words), "{error}");
+            assert!(error.contains(error_text), "{error}");
         }
     }
 

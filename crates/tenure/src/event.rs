@@ -181,10 +181,15 @@ pub(crate) enum NodeWarning {
 }
 
 /// Each kind has its own event name, and its own label in the counter.
-pub(crate) fn node_warning(node: &str, warning: NodeWarning, words: &str) {
+pub(crate) fn node_warning(node: &str, warning: NodeWarning, error_text: &str) {
     macro_rules! warn {
         ($kind:literal, $message:literal) => {{
-            tracing::warn!(name: concat!("tenure.node.", $kind), node, words, $message);
+            tracing::warn!(
+                name: concat!("tenure.node.", $kind),
+                node,
+                words = error_text,
+                $message
+            );
             count!("tenure_node_warnings_total", "kind" => $kind);
         }};
     }

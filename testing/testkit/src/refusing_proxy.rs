@@ -78,9 +78,9 @@ fn pass_commands(
         let command = match rule(&command) {
             None => command,
             Some(Refusal::Instead(other)) => other,
-            Some(Refusal::Error(words)) => {
+            Some(Refusal::Error(error_text)) => {
                 // An error means that the client is gone.
-                drop(refusals.send(words));
+                drop(refusals.send(error_text));
                 vec![b"HELLO".to_vec(), b"99".to_vec()]
             }
             Some(Refusal::Close) => break,
@@ -96,7 +96,7 @@ fn pass_answers(connection: &Relayed, refused: &Receiver<String>) -> io::Result<
         for frame in frames {
             let is_refusal = REFUSALS.iter().any(|begin| frame.starts_with(begin.as_bytes()));
             match is_refusal.then(|| refused.try_recv()) {
-                Some(Ok(words)) => out.extend(format!("-{words}\r\n").into_bytes()),
+                Some(Ok(error_text)) => out.extend(format!("-{error_text}\r\n").into_bytes()),
                 _ => out.extend(frame),
             }
         }

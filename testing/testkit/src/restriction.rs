@@ -70,9 +70,9 @@ impl Restriction {
             Self::ChecksScripts if name == "EVAL" => {
                 let script = String::from_utf8_lossy(command.get(1)?);
                 let sends = ["'PUBLISH'", "'PUBSUB'"].iter().any(|name| script.contains(name));
-                let words = "ERR bad lua script for redis cluster, 'PUBLISH' is not supported";
+                let error_text = "ERR bad lua script for redis cluster, 'PUBLISH' is not supported";
                 let keys = word(2).parse().unwrap_or_default();
-                let verdict = if sends { Err(words.into()) } else { lint(&script, keys) };
+                let verdict = if sends { Err(error_text.into()) } else { lint(&script, keys) };
                 verdict.err().map(Refusal::Error)
             }
             Self::ChecksScripts => None,

@@ -74,10 +74,12 @@ impl Quirk {
         let word = |index: usize| command.get(index).map(|word| String::from_utf8_lossy(word));
         match self {
             Self::Restricted(restriction) => restriction.refusal(command),
-            Self::NeedsKey(words) if is_script && word(2)? == "0" => {
-                Some(Refusal::Error(words.into()))
+            Self::NeedsKey(error_text) if is_script && word(2)? == "0" => {
+                Some(Refusal::Error(error_text.into()))
             }
-            Self::RefusesScripts(words) if is_script => Some(Refusal::Error(words.into())),
+            Self::RefusesScripts(error_text) if is_script => {
+                Some(Refusal::Error(error_text.into()))
+            }
             Self::ChecksKeys if is_eval => {
                 lint_strictly(&word(1)?, word(2)?.parse().ok()?).err().map(Refusal::Error)
             }

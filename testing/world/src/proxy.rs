@@ -99,7 +99,7 @@ impl ProxyNode {
         let keys = if is_of_channel { &[] } else { keys_of(&name, &words[1..]) };
         let key = keys.first();
         let is_known = key.is_some() || name == "ping" || name == "auth" && words.len() == 2;
-        let error = |words: &str| Value::Error(words.to_owned());
+        let error = |error_text: &str| Value::Error(error_text.to_owned());
         let reply = match (name.as_str(), key) {
             _ if !is_known && self.kind == ProxyKind::Twemproxy => {
                 self.clients.remove(&from);
@@ -182,14 +182,16 @@ impl ProxyNode {
         }
     }
 
-    /// Closes the connection to a server, and fails its commands. `words` are those of twemproxy.
-    fn give_up(&mut self, network: &mut Network, server: usize, words: &str) {
-        let words = if self.kind == ProxyKind::Envoy { "upstream failure" } else { words };
+    /// Closes the connection to a server, and fails its commands. `error_text` is that of
+    /// twemproxy.
+    fn give_up(&mut self, network: &mut Network, server: usize, error_text: &str) {
+        let error_text =
+            if self.kind == ProxyKind::Envoy { "upstream failure" } else { error_text };
         if let Some(connection) = self.servers[server].connection.take() {
             network.close(connection);
         }
         for command in std::mem::take(&mut self.servers[server].unanswered) {
-            let error = resp::encode(&Value::Error(words.to_owned()), false);
+            let error = resp::encode(&Value::Error(error_text.to_owned()), false);
             self.answer(network, command, Packet::Reply(error));
         }
     }

@@ -182,7 +182,7 @@ fn unparsed(error: &clap::Error, line: &[OsString]) -> Result<CommandLine, Failu
     if matches!(error.kind(), ErrorKind::DisplayHelp | ErrorKind::DisplayVersion) {
         return Ok(CommandLine::Text(text));
     }
-    let words = match error.kind() {
+    let error_text = match error.kind() {
         ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand | ErrorKind::MissingSubcommand => {
             "no command is given".to_owned()
         }
@@ -191,7 +191,7 @@ fn unparsed(error: &clap::Error, line: &[OsString]) -> Result<CommandLine, Failu
             lines.collect::<Vec<_>>().join(" ").trim_start_matches("error: ").to_owned()
         }
     };
-    let failure = Failure::new(exit::USAGE, without_secrets(error, words));
+    let failure = Failure::new(exit::USAGE, without_secrets(error, error_text));
     let failure = match suggested(error).or_else(|| with_one_dash(line)) {
         _ if is_needless_option_of_flock(error) => {
             failure.hint("leave this option of flock out: the command does not inherit the lock")
@@ -204,12 +204,12 @@ fn unparsed(error: &clap::Error, line: &[OsString]) -> Result<CommandLine, Failu
 }
 
 /// The error message without an argument that may be a secret: a token, or an address.
-fn without_secrets(error: &clap::Error, words: String) -> String {
-    error.context().fold(words, |words, (_, value)| match value {
+fn without_secrets(error: &clap::Error, error_text: String) -> String {
+    error.context().fold(error_text, |error_text, (_, value)| match value {
         ContextValue::String(given) if options::may_be_secret(given) => {
-            words.replace(given, "\u{2026}")
+            error_text.replace(given, "\u{2026}")
         }
-        _ => words,
+        _ => error_text,
     })
 }
 

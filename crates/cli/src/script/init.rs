@@ -35,8 +35,8 @@ pub(crate) fn init(wanted: &InitArgs) -> Result<u8, Failure> {
     match closed {
         0 => Ok(0),
         _ => {
-            let words = format!("{closed} of {} servers were not opened", reports.len());
-            Err(Failure::new(exit::UNKNOWN, words))
+            let error_text = format!("{closed} of {} servers were not opened", reports.len());
+            Err(Failure::new(exit::UNKNOWN, error_text))
         }
     }
 }

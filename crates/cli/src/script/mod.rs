@@ -61,6 +61,6 @@ fn blocking_lock(args: &LockArgs) -> Result<blocking::Lock, Failure> {
 /// A server's error in one line, which begins with its name.
 fn trouble_of(error: &NodeError) -> String {
     let why = chain(error);
-    let words = ["the server ", "the store "].iter().find_map(|noun| why.strip_prefix(noun));
-    one_line(words.unwrap_or(&why))
+    let error_text = ["the server ", "the store "].iter().find_map(|noun| why.strip_prefix(noun));
+    one_line(error_text.unwrap_or(&why))
 }

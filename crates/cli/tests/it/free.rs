@@ -30,8 +30,8 @@ fn wait_returns_once_the_lock_is_free_and_does_not_take_it() {
 #[test]
 fn wait_goes_on_at_a_server_that_is_loading_from_the_start() {
     let loading = FakeServer::unix(|_| {
-        let words = "-LOADING Redis is loading the dataset in memory\r\n";
-        move |command| FakeAnswer::to_handshake(&command).unwrap_or_else(|| words.into())
+        let error_text = "-LOADING Redis is loading the dataset in memory\r\n";
+        move |command| FakeAnswer::to_handshake(&command).unwrap_or_else(|| error_text.into())
     });
 
     let waiting = Tenure::to("wait").url(&loading.url()).args(["k"]).start();

@@ -143,7 +143,7 @@ pub struct Glance {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_enums, reason = "a reply is an error or not")]
 pub enum GlanceError {
-    /// The server has refused a command with these words.
+    /// The server has refused a command with this error text.
     Refused(String),
     /// No such command has this reply.
     Malformed,
@@ -269,11 +269,11 @@ impl Glance {
                 Some(Ok(answer)) => self.take(question, answer).ok_or(GlanceError::Malformed),
                 // A waiter counts as alive unless the server says otherwise.
                 Some(Err(_)) if question.is_about_channel() => Ok(()),
-                Some(Err(words)) if words.starts_with("WRONGTYPE") => {
+                Some(Err(error_text)) if error_text.starts_with("WRONGTYPE") => {
                     self.take_other_type(&question);
                     Ok(())
                 }
-                Some(Err(words)) => Err(GlanceError::Refused(words)),
+                Some(Err(error_text)) => Err(GlanceError::Refused(error_text)),
                 None => Err(GlanceError::Malformed),
             };
             result = result.and(read);

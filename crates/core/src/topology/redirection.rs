@@ -21,12 +21,12 @@ pub enum Redirection {
 impl Redirection {
     /// Parses an error of the node at `answering_host`; `None` for other errors.
     #[must_use]
-    pub fn read(words: &str, answering_host: &str) -> Option<Self> {
-        let mut parts = words.split(' ');
+    pub fn read(error_text: &str, answering_host: &str) -> Option<Self> {
+        let mut parts = error_text.split(' ');
         match parts.next()? {
             "TRYAGAIN" => Some(Self::TryAgain),
-            "ERR" if words.contains("access a non local key") => Some(Self::Interrupted),
-            "ERR" if words.contains("during rehashing of") => Some(Self::Interrupted),
+            "ERR" if error_text.contains("access a non local key") => Some(Self::Interrupted),
+            "ERR" if error_text.contains("during rehashing of") => Some(Self::Interrupted),
             code @ ("MOVED" | "ASK") => {
                 let slot = Slot::new(parts.next()?.parse().ok()?)?;
                 let (host, port) = parts.next()?.rsplit_once(':')?;
@@ -70,15 +70,17 @@ mod tests {
 
     #[test]
     fn a_script_that_misses_one_of_several_keys_was_interrupted() {
-        let words =
+        let error_text =
             "ERR Unable to execute multiple keys command 'del' during rehashing of the slot";
-        assert_eq!(Redirection::read(words, "seed"), Some(Redirection::Interrupted));
+        assert_eq!(Redirection::read(error_text, "seed"), Some(Redirection::Interrupted));
     }
 
     #[test]
     fn other_errors_redirect_nothing() {
-        for words in ["MOVED 16384 a:1", "MOVED 1 a:0", "ASK 1 a/b:1", "ASK 1", "ERR MOVED 1 a:1"] {
-            assert_eq!(Redirection::read(words, "seed"), None, "{words}");
+        for error_text in
+            ["MOVED 16384 a:1", "MOVED 1 a:0", "ASK 1 a/b:1", "ASK 1", "ERR MOVED 1 a:1"]
+        {
+            assert_eq!(Redirection::read(error_text, "seed"), None, "{error_text}");
         }
     }
 }

@@ -219,8 +219,8 @@ fn members(reply: &Value) -> Vec<(u64, Vec<u8>)> {
 
 /// Reads the reply to a request.
 pub(crate) fn read(op: &Op, request: u64, reply: Value) -> Result<Reply, String> {
-    if let Value::Error(words) = reply {
-        return Err(words);
+    if let Value::Error(error_text) = reply {
+        return Err(error_text);
     }
     let shown = format!("{reply:?}");
     script::read(op, request, answer(reply)).map_err(|misread| format!("{misread}: {shown}"))

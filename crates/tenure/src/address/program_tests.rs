@@ -46,14 +46,14 @@ fn a_login_completes_each_address_and_is_not_decoded() {
 fn a_login_that_contradicts_the_address_is_refused() {
     let at = |address| Client::builder().address(address);
     let of_sentinels = |address| at(address).sentinel_credentials(Credentials::new("", "hunter2"));
-    for (builder, words) in [
+    for (builder, error_text) in [
         (at("redis://:hunter2@a").password("hunter22"), "one password is in the address"),
         (at("redis://u:p@a").username("hunter2"), "one username is in the address"),
         (at("redis://a").username("hunter2"), "without a password"),
         (of_sentinels("redis://a"), "a login for sentinels is set"),
         (of_sentinels("redis-sentinel://a?master_name=m&sentinel_username=u"), "is set both"),
     ] {
-        assert!(refusal(&builder).contains(words), "{}", refusal(&builder));
+        assert!(refusal(&builder).contains(error_text), "{}", refusal(&builder));
     }
 }
 
@@ -73,7 +73,7 @@ fn the_sentinels_login_is_not_that_of_the_servers() {
 #[test]
 fn bad_tls_options_are_refused_and_not_shown() {
     let new = TlsOptions::new;
-    for (address, options, words) in [
+    for (address, options, error_text) in [
         ("redis://a", new().ca("hunter2"), "no address begins with `rediss://`"),
         ("redis://a", new().server_name("b"), "no address begins with `rediss://`"),
         ("rediss://a", new().ca("hunter2"), "the certificate in the TLS options has no"),
@@ -85,7 +85,7 @@ fn bad_tls_options_are_refused_and_not_shown() {
     ] {
         assert_eq!(format!("{options:?}"), "TlsOptions { .. }");
         let shown = refusal(&Client::builder().address(address).tls_options(options));
-        assert!(shown.contains(words), "{shown}");
+        assert!(shown.contains(error_text), "{shown}");
     }
     let default = new().additional_authorities("unusable");
     assert!(Client::builder().address("redis://a").tls_options(default).check().is_ok());

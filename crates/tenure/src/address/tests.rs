@@ -85,20 +85,20 @@ fn lists_are_split_where_a_scheme_follows() {
         let names: Vec<_> = list(text).unwrap().iter().map(ToString::to_string).collect();
         assert_eq!(names.join("|"), means, "{text}");
     }
-    for (text, words) in [
+    for (text, error_text) in [
         ("redis://u:hunter2@a,valkey://a:6379", "a:6379 is listed twice"),
         ("redis://a,http://u:hunter2@b", "number 2 of 2: unknown scheme `http`"),
         ("", "no address is given"),
     ] {
         let error = list(text).unwrap_err().to_string();
-        assert!(error.contains(words), "{text}: {error}");
+        assert!(error.contains(error_text), "{text}: {error}");
         assert!(!error.contains("hunter2"), "{error}");
     }
 }
 
 #[test]
 fn bad_addresses_name_the_part_that_is_wrong_and_what_to_try() {
-    for (text, words) in [
+    for (text, error_text) in [
         ("127.0.0.1", "does not start with `scheme://`"),
         ("http://u:hunter2@h", "unknown scheme `http`"),
         ("hunter2://h", "unknown scheme;"),
@@ -123,7 +123,7 @@ fn bad_addresses_name_the_part_that_is_wrong_and_what_to_try() {
         ("redis://u:hunter2@a,redis://b", "more than one `://`"),
     ] {
         let error = read(text).unwrap_err();
-        assert!(error.to_string().contains(words), "{text}: {error}");
+        assert!(error.to_string().contains(error_text), "{text}: {error}");
         assert!(!format!("{error} {error:?}").contains("hunter2"), "{error}");
     }
 }
@@ -131,7 +131,7 @@ fn bad_addresses_name_the_part_that_is_wrong_and_what_to_try() {
 /// None of the two could be obeyed without a surprise. The files do not exist: they are not read.
 #[test]
 fn parts_that_have_no_effect_or_contradict_each_other_are_refused() {
-    for (text, words) in [
+    for (text, error_text) in [
         ("redis://h/3?db=2", "one database is in the path, and another one in `db`"),
         ("redis://h?db=1&db=2", "`db` is given twice"),
         ("redis+unix:///run/r.sock?durable=yes&durable=no", "`durable` is given twice"),
@@ -144,7 +144,7 @@ fn parts_that_have_no_effect_or_contradict_each_other_are_refused() {
         ("file:///x.db?durable=yes", "the embedded store has no settings"),
     ] {
         let error = read(text).unwrap_err().to_string();
-        assert!(error.contains(words), "{text}: {error}");
+        assert!(error.contains(error_text), "{text}: {error}");
     }
 }
 
@@ -225,7 +225,7 @@ fn a_password_file_must_be_short_and_a_readable_one_warns() {
     fs::write(&long, "x".repeat(70_000)).unwrap();
     let empty = dir.path().join("empty");
     fs::write(&empty, "\nhunter2\n").unwrap();
-    for (path, words) in [
+    for (path, error_text) in [
         (pipe.as_path(), "nothing was written to it"),
         (dir.path(), "not a regular file"),
         (std::path::Path::new("/dev/zero"), "not a regular file"),
@@ -233,7 +233,7 @@ fn a_password_file_must_be_short_and_a_readable_one_warns() {
         (&empty, "is empty"),
     ] {
         let error = of_file(path).unwrap_err();
-        assert!(error.contains(words), "{error}");
+        assert!(error.contains(error_text), "{error}");
         assert!(!error.contains("hunter2"), "{error}");
     }
 }

@@ -169,7 +169,7 @@ fn a_job_with_two_lines_has_the_times_of_both() {
 
 #[test]
 fn an_error_names_the_field() {
-    for (expression, words) in [
+    for (expression, error_text) in [
         ("60 * * * *", "minute is \"60\"; use 0 to 59"),
         ("*/0 * * * *", "minute is"),
         ("60/10 * * * *", "minute is \"60/10\""),
@@ -202,7 +202,7 @@ fn an_error_names_the_field() {
         (&format!("{}0 * * * *", "0,".repeat(100)), "209 bytes long"),
     ] {
         let error = Calendar::new(expression, "UTC").unwrap_err().to_string();
-        assert!(error.contains(words) && !error.contains('\u{1b}'), "{expression}: {error}");
+        assert!(error.contains(error_text) && !error.contains('\u{1b}'), "{expression}: {error}");
     }
     // In POSIX, `UTC+8` lies west of Greenwich, which few people mean.
     for zone in ["Mars/Olympus", "", "UTC+8", "+99", "localtime", "Etc/Unknown"] {

@@ -136,14 +136,14 @@ mod tests {
 
         let none = RedisConnectionInfo::default;
         let odd = Path::new(std::ffi::OsStr::from_bytes(b"/run/\xff")).to_owned();
-        for (addr, settings, words) in [
+        for (addr, settings, error_text) in [
             (ConnectionAddr::Unix(odd), none(), "`addr`"),
             (tls(false), none().set_lib_name("app", "1"), "`lib_name`"),
             (ConnectionAddr::Tcp("h".into(), 1), none().set_db(-1), "the database is not a number"),
             (ConnectionAddr::Tcp("h".into(), 1), none().set_username("u"), "without a password"),
         ] {
             let error = read(addr, settings).unwrap_err().to_string();
-            assert!(error.contains(words), "{error}");
+            assert!(error.contains(error_text), "{error}");
         }
         let tcp = TcpSettings::default().set_nodelay(true);
         let info = |tcp| "redis://h".into_connection_info().unwrap().set_tcp_settings(tcp);

@@ -274,8 +274,9 @@ fn reason(command: &str, error: &NodeError) -> String {
         NodeErrorKind::UnknownCommand => format!("the server does not offer {command}"),
         _ if is_silence(error) => format!("the server did not answer {command}"),
         _ => {
-            let words = error.source().map(|words| format!(" ({words})")).unwrap_or_default();
-            format!("the server refuses {command}{words}")
+            let error_text =
+                error.source().map(|error_text| format!(" ({error_text})")).unwrap_or_default();
+            format!("the server refuses {command}{error_text}")
         }
     }
 }

@@ -121,13 +121,13 @@ pub(super) fn can_be_renewed(ttl: Ttl, round_trip: Duration) -> bool {
 /// The error if the nodes are too far away for a lease with this TTL.
 pub(super) fn too_far(name: &Arc<str>, ttl: Ttl, round_trip: Duration) -> NodeError {
     let wanted = Measured(round_trip * TRIPS + MIN_LIMIT * 2);
-    let words = format!(
+    let error_text = format!(
         "a round trip takes {}, so a lease with a TTL of {:?} expires before a renewal is \
          answered; use a TTL of at least {wanted}",
         Measured(round_trip),
         ttl.get()
     );
-    NodeError::new(name, NodeErrorKind::TooFar).with_source(words)
+    NodeError::new(name, NodeErrorKind::TooFar).with_source(error_text)
 }
 
 /// The limit for one request to one node: a quarter of the TTL, from 50 ms to 2 s. After an

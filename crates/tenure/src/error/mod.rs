@@ -94,8 +94,8 @@ fn named(key: Option<&LockKey>) -> String {
 }
 
 /// A server's sentence as a clause, so that a message can go on after it.
-pub(crate) fn without_full_stop(words: &str) -> &str {
-    words.trim_end_matches('.')
+pub(crate) fn without_full_stop(error_text: &str) -> &str {
+    error_text.trim_end_matches('.')
 }
 
 /// The operation with the errors of the servers, in one line.

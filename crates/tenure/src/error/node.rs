@@ -73,10 +73,10 @@ impl NodeError {
     /// and cut.
     pub(crate) fn with_source(mut self, source: impl Into<Box<dyn Error + Send + Sync>>) -> Self {
         let source = source.into();
-        let words = source.to_string();
-        let shown = Shown::new(&words).at_most(MAX_BEHIND).to_string();
+        let error_text = source.to_string();
+        let shown = Shown::new(&error_text).at_most(MAX_BEHIND).to_string();
         let shown: Box<dyn Error + Send + Sync> =
-            if shown == words { source } else { shown.into() };
+            if shown == error_text { source } else { shown.into() };
         self.source = Some(shown.into());
         self
     }
@@ -150,9 +150,9 @@ impl NodeError {
         let mut cause = self.source();
         while let Some(error) = cause {
             // Some causes repeat the text of the next one.
-            let words = error.to_string();
-            if !text.ends_with(&words) {
-                text += &format!(": {words}");
+            let error_text = error.to_string();
+            if !text.ends_with(&error_text) {
+                text += &format!(": {error_text}");
             }
             cause = error.source();
         }

@@ -140,19 +140,19 @@ impl GuardedCall {
     /// The meaning of an error that concerns the call or its grant, and not the server's state.
     pub(super) async fn rejection(&self, error: &str) -> Option<GuardError> {
         let error = without_full_stop(error);
-        let (code, words) = code_and_words(error);
+        let (code, error_text) = code_and_error_text(error);
         // The list of commands is longer than other messages.
-        let words = Shown::new(words).at_most(2 * Shown::MAX);
+        let error_text = Shown::new(error_text).at_most(2 * Shown::MAX);
         Some(match code {
             "NOTHELD" => self.explain_missing_grant(true).await,
             "NOLOCK" => self.explain_missing_grant(false).await,
-            "NOTALLOWED" => invalid(&self.lock, words.to_string()),
-            "CROSSSLOT" => invalid(&self.lock, format!("{words}; {ONE_TAG}")),
+            "NOTALLOWED" => invalid(&self.lock, error_text.to_string()),
+            "CROSSSLOT" => invalid(&self.lock, format!("{error_text}; {ONE_TAG}")),
             "NOPERM" if denies_key(without_prefix(error)) => invalid(
                 &self.lock,
-                format!("{words}; a key's prefix may be missing; {PERMISSIONS}"),
+                format!("{error_text}; a key's prefix may be missing; {PERMISSIONS}"),
             ),
-            "NOPERM" => invalid(&self.lock, format!("{words}; {PERMISSIONS}")),
+            "NOPERM" => invalid(&self.lock, format!("{error_text}; {PERMISSIONS}")),
             _ if refuses_scripts(error) => {
                 invalid(&self.lock, format!("{}; {SCRIPTS}", Shown::new(error)))
             }
@@ -238,7 +238,7 @@ async fn loss_at_server(lease: &Lease) -> Option<Option<LossReason>> {
     Some(Some(LossReason::Taken { holder: held.holder }))
 }
 
-pub(super) fn code_and_words(error: &str) -> (&str, &str) {
+pub(super) fn code_and_error_text(error: &str) -> (&str, &str) {
     let error = without_prefix(error);
     error.split_once(' ').unwrap_or((error, ""))
 }

@@ -5,7 +5,7 @@ use std::{error::Error as _, time::Duration};
 use tenure_core::{Backoff, Shown, Timestamp, script::Answer};
 
 use super::{
-    call::{GuardedCall, code_and_words},
+    call::{GuardedCall, code_and_error_text},
     leases::{invalid, unavailable},
     receipt::CommitReceipt,
 };
@@ -73,13 +73,13 @@ impl<'a> Delivery<'a> {
                     return Ok(value);
                 }
                 Some(Ok(DataReply::TooLarge)) => return Err(self.too_large()),
-                Some(Ok(DataReply::Rejected(words))) => {
-                    self.judge_rejection(&words).await?;
+                Some(Ok(DataReply::Rejected(error_text))) => {
+                    self.judge_rejection(&error_text).await?;
                     continue;
                 }
-                Some(Ok(DataReply::Failed { words, error })) => {
+                Some(Ok(DataReply::Failed { error_text, error })) => {
                     if !self.may_have_written
-                        && let Some(rejection) = self.call.rejection(&words).await
+                        && let Some(rejection) = self.call.rejection(&error_text).await
                     {
                         return Err(rejection);
                     }
@@ -126,13 +126,14 @@ impl<'a> Delivery<'a> {
     }
 
     /// Succeeds if another attempt is due: an old connection may lead to a former primary.
-    async fn judge_rejection(&mut self, words: &str) -> Result<(), GuardError> {
-        let lacks_grant = matches!(code_and_words(words).0, "NOTHELD" | "NOLOCK");
+    async fn judge_rejection(&mut self, error_text: &str) -> Result<(), GuardError> {
+        let lacks_grant = matches!(code_and_error_text(error_text).0, "NOTHELD" | "NOLOCK");
         let error = if self.may_have_written {
             // This server may not be the one that got the earlier attempt.
-            self.call.unknown(&format!("there was no answer, and the retry has failed: {words}"))
+            self.call
+                .unknown(&format!("there was no answer, and the retry has failed: {error_text}"))
         } else {
-            self.call.rejection(words).await.unwrap_or_else(|| self.unavailable(words))
+            self.call.rejection(error_text).await.unwrap_or_else(|| self.unavailable(error_text))
         };
         if !lacks_grant || self.has_missed_grant || matches!(error, GuardError::Refused(_)) {
             return Err(error);

@@ -13,9 +13,9 @@ pub(super) fn with_causes(error: &dyn Error) -> String {
     let mut message = error.to_string();
     let mut next = error.source();
     while let Some(cause) = next {
-        let words = cause.to_string();
-        if !message.contains(&words) {
-            message = format!("{message}: {words}");
+        let error_text = cause.to_string();
+        if !message.contains(&error_text) {
+            message = format!("{message}: {error_text}");
         }
         next = cause.source();
     }

@@ -132,8 +132,8 @@ impl Node for FaultyNode {
         self.node.is_drained()
     }
 
-    fn refusal(&self, words: &str) -> NodeError {
-        self.node.refusal(words)
+    fn refusal(&self, error_text: &str) -> NodeError {
+        self.node.refusal(error_text)
     }
 }
 

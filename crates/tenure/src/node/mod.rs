@@ -142,8 +142,8 @@ pub(crate) trait Node: fmt::Debug {
     fn is_drained(&self) -> bool;
 
     /// Translates the node's error for one of several keys in a request.
-    fn refusal(&self, words: &str) -> NodeError {
-        NodeError::new(self.name(), NodeErrorKind::Refused).with_source(words)
+    fn refusal(&self, error_text: &str) -> NodeError {
+        NodeError::new(self.name(), NodeErrorKind::Refused).with_source(error_text)
     }
 }
 

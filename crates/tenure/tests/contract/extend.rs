@@ -31,7 +31,7 @@ pub(super) fn an_extension_never_shortens(at: &Place) {
 
 pub(super) fn an_invalid_ttl_is_refused_before_anything_is_sent(at: &Place) {
     let guard = at.client().lock(&at.key).with_options(patient().ttl(secs(60))).acquire().unwrap();
-    for (ttl, words) in [
+    for (ttl, error_text) in [
         (Duration::ZERO, "the TTL is zero"),
         (Duration::from_micros(999), "999µs is below 1ms"),
         (ms(9), "9ms is below the minimum of 10ms"),
@@ -42,7 +42,7 @@ pub(super) fn an_invalid_ttl_is_refused_before_anything_is_sent(at: &Place) {
         let Err(ExtendError::Config { error: ConfigError::Ttl(error), .. }) = refused else {
             panic!("{ttl:?}: {refused:?}");
         };
-        assert!(error.to_string().contains(words), "{error}");
+        assert!(error.to_string().contains(error_text), "{error}");
         assert!(at.ttl_left() > secs(30), "changed by {ttl:?}");
     }
     guard.release().unwrap();

@@ -75,16 +75,17 @@ pub(super) fn a_bad_setting_is_returned_by_each_first_call(at: &Place) {
         // Valid settings do not make up for an invalid one.
         (with().ttl(Duration::ZERO).label("fine").min_validity(ms(1)), "the TTL is zero"),
     ];
-    let bad_options = bad_options.map(|(options, words)| (good.with_options(options), words));
+    let bad_options =
+        bad_options.map(|(options, error_text)| (good.with_options(options), error_text));
     let bad_keys = [
         (client.lock(""), "the lock key is empty"),
         (client.lock("x".repeat(65_537)), "has 65537 bytes; the maximum is 65536"),
         (client.lock(format!("{}:tenure:fence", at.key)), ":tenure:fence"),
     ];
-    for (lock, words) in bad_options.into_iter().chain(bad_keys) {
+    for (lock, error_text) in bad_options.into_iter().chain(bad_keys) {
         for error in refusals(&lock) {
             let error = error.to_string();
-            assert!(error.contains(words), "{error:?} does not say {words:?}");
+            assert!(error.contains(error_text), "{error:?} does not say {error_text:?}");
         }
     }
     let untouched = at.inspect();

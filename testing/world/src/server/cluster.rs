@@ -106,7 +106,7 @@ impl Redis {
         let refusal = self.redirection(from, name, keys_of(name, args));
         match (refusal, self.running) {
             (None, _) => Ok(()),
-            (Some(words), None) => Err(words),
+            (Some(error_text), None) => Err(error_text),
             (Some(_), Some(_)) => {
                 Err("ERR Script attempted to access a non local key in a cluster node".to_owned())
             }

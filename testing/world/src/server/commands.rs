@@ -30,7 +30,7 @@ pub enum Trouble {
 impl Trouble {
     /// The error reply.
     #[must_use]
-    pub const fn words(self) -> &'static str {
+    pub const fn error_text(self) -> &'static str {
         match self {
             Self::Loading => "LOADING Redis is loading the dataset in memory",
             Self::Busy => {
@@ -156,7 +156,7 @@ impl Redis {
         if from != OPERATOR {
             self.check_user(from, name, full_name)?;
             if let Some(trouble) = self.settings.refused.get(full_name) {
-                return Err(trouble.words().to_owned());
+                return Err(trouble.error_text().to_owned());
             }
         }
         self.check_slot(from, name, args)?;
@@ -174,13 +174,13 @@ impl Redis {
         }
         let needs_data = kind != Kind::Other || matches!(name, "ping" | "wait" | "cluster");
         match self.settings.trouble {
-            Some(trouble @ Trouble::Loading) if needs_data => Err(trouble.words().to_owned()),
+            Some(trouble @ Trouble::Loading) if needs_data => Err(trouble.error_text().to_owned()),
             Some(trouble @ Trouble::CannotCheckLogins) if from != OPERATOR => {
-                Err(trouble.words().to_owned())
+                Err(trouble.error_text().to_owned())
             }
-            Some(trouble @ Trouble::Busy) if !is_login => Err(trouble.words().to_owned()),
+            Some(trouble @ Trouble::Busy) if !is_login => Err(trouble.error_text().to_owned()),
             Some(trouble @ Trouble::CannotSave) if name == "ping" => {
-                Err(trouble.words().to_owned())
+                Err(trouble.error_text().to_owned())
             }
             _ => Ok(()),
         }
@@ -230,10 +230,10 @@ impl Redis {
         let has_written = self.running.is_some_and(|script| script.has_written);
         match self.settings.trouble {
             Some(trouble @ (Trouble::CannotSave | Trouble::NoReplicas)) => {
-                return Err(trouble.words().to_owned());
+                return Err(trouble.error_text().to_owned());
             }
             Some(trouble @ Trouble::OutOfMemory) if kind == Kind::Grow && !has_written => {
-                return Err(trouble.words().to_owned());
+                return Err(trouble.error_text().to_owned());
             }
             _ => {}
         }

@@ -302,7 +302,7 @@ impl Redis {
         let session = Session { id: self.last_client_id, is_logged_in, ..Session::default() };
         self.sessions.insert(from, session);
         if let Some(trouble @ Trouble::TooManyClients) = self.settings.trouble {
-            self.reply(from, &Value::Error(trouble.words().to_owned()));
+            self.reply(from, &Value::Error(trouble.error_text().to_owned()));
             self.hang_up(from);
         }
     }

@@ -52,7 +52,7 @@ fn append(value: &Value, is_resp3: bool, out: &mut Vec<u8>) {
         Value::Int(number) => line(format!(":{number}")),
         Value::Double(text) => line(format!(",{text}")),
         Value::Status(text) => line(format!("+{text}")),
-        Value::Error(words) => line(format!("-{words}")),
+        Value::Error(error_text) => line(format!("-{error_text}")),
         Value::Bulk(bytes) => {
             line(format!("${}", bytes.len()));
             out.extend_from_slice(bytes);

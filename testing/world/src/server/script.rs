@@ -136,7 +136,7 @@ fn to_lua(lua: &Lua, value: Value) -> mlua::Result<LuaValue> {
         Value::Int(number) => LuaValue::Number(number as f64),
         Value::Bulk(bytes) => LuaValue::String(lua.create_string(bytes)?),
         Value::Status(text) => LuaValue::Table(lua.create_table_from([("ok", text)])?),
-        Value::Error(words) => LuaValue::Table(lua.create_table_from([("err", words)])?),
+        Value::Error(error_text) => LuaValue::Table(lua.create_table_from([("err", error_text)])?),
         Value::Array(values) => {
             let values: mlua::Result<Vec<_>> =
                 values.into_iter().map(|it| to_lua(lua, it)).collect();
@@ -156,8 +156,8 @@ fn from_lua(value: LuaValue) -> mlua::Result<Value> {
         LuaValue::Number(number) => Value::Int(number as i64),
         LuaValue::String(text) => Value::bulk(text.as_bytes()),
         LuaValue::Table(table) => {
-            if let Some(words) = table.raw_get("err")? {
-                return Ok(Value::Error(words));
+            if let Some(error_text) = table.raw_get("err")? {
+                return Ok(Value::Error(error_text));
             }
             if let Some(text) = table.raw_get("ok")? {
                 return Ok(Value::Status(text));

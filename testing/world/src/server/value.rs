@@ -73,7 +73,7 @@ impl Value {
     /// The words of an error.
     #[must_use]
     pub fn error(&self) -> Option<&str> {
-        if let Self::Error(words) = self { Some(words) } else { None }
+        if let Self::Error(error_text) = self { Some(error_text) } else { None }
     }
 
     /// Whether it is `OK`.
@@ -90,7 +90,7 @@ impl fmt::Display for Value {
             Self::Int(number) => write!(f, "{number}"),
             Self::Status(text) | Self::Double(text) => f.write_str(text),
             Self::Bulk(bytes) => f.write_str(&shown(bytes)),
-            Self::Error(words) => write!(f, "-{words}"),
+            Self::Error(error_text) => write!(f, "-{error_text}"),
             Self::Array(values) | Self::Push(values) => {
                 let values: Vec<_> = values.iter().map(Self::to_string).collect();
                 write!(f, "[{}]", values.join(" "))

@@ -53,12 +53,12 @@ fn compare(trouble: Trouble, cause: impl Fn(&Servers<'_>)) {
         cause(servers);
         servers.simulated.set_trouble(Some(trouble));
         let refusal = probe(&mut twins, |_| ());
-        assert!(refusal[1..].starts_with(code(trouble.words())), "{refusal}");
+        assert!(refusal[1..].starts_with(code(trouble.error_text())), "{refusal}");
     });
 }
 
-fn code(words: &str) -> &str {
-    words.split(' ').next().unwrap()
+fn code(error_text: &str) -> &str {
+    error_text.split(' ').next().unwrap()
 }
 
 fn refuses_a_read(servers: &Servers<'_>) {

@@ -47,9 +47,9 @@ fn a_server_that_refuses_writes_exits_69_and_is_not_busy() {
     let replica = Server::builder(ServerKind::Redis70).start();
     // Nobody is at the terminal. The server waits for its primary, and is read-only.
     replica.cmd(&["REPLICAOF", "127.0.0.1", "1"]);
-    let refuses = |words: &'static str| {
+    let refuses = |error_text: &'static str| {
         FakeServer::unix(move |_| {
-            move |command| FakeAnswer::to_handshake(&command).unwrap_or_else(|| words.into())
+            move |command| FakeAnswer::to_handshake(&command).unwrap_or_else(|| error_text.into())
         })
     };
     let crowded = FakeServer::unix(|_| {

@@ -75,7 +75,7 @@ fn verification_is_turned_off_only_with_a_warning() {
 #[test]
 fn a_refused_address_gets_the_form_to_write() {
     let socket = shared().socket().unwrap().display();
-    for (address, words) in [
+    for (address, error_text) in [
         (format!("unix://s3cret@{socket}"), "`:password@`"),
         (format!("unix://:s3cret@{socket}?durabel=yes"), "`durabel`"),
         (format!("{socket},password=s3cret,ssl=True"), "`rediss://:password@host:port`"),
@@ -84,7 +84,7 @@ fn a_refused_address_gets_the_form_to_write() {
         ("'memory://'".to_owned(), "excludes nobody"),
     ] {
         let ran = Tenure::to("run").url(&address).args([key()]).sh("echo ran").run();
-        let ran = ran.code(64).stdout("").mentions(&[words]);
+        let ran = ran.code(64).stdout("").mentions(&[error_text]);
         assert!(!ran.stderr.contains("s3cret"), "{ran:?}");
     }
 }

@@ -79,13 +79,13 @@ fn a_configuration_must_be_a_short_regular_file() {
     assert!(Command::new("mkfifo").arg(path("pipe")).status().unwrap().success());
     fs::write(path("long"), "#".repeat(65_537)).unwrap();
     let with = |verb, file: &str| Tenure::to(verb).env("TENURE_CONFIG", file);
-    for (file, words) in [
+    for (file, error_text) in [
         (path("pipe"), "not a regular file"),
         (path(""), "not a regular file"),
         ("/dev/zero".into(), "not a regular file"),
         (path("long"), "longer than 64 KiB"),
     ] {
-        with("run", &file).args(["--local", "k", "true"]).run().code(64).mentions(&[words]);
+        with("run", &file).args(["--local", "k", "true"]).run().code(64).mentions(&[error_text]);
         with("--help", &file).run().code(0).silent();
     }
     with("run", "/dev/null").server(shared()).args([&key(), "true"]).run().code(0).silent();

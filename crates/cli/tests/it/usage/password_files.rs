@@ -128,11 +128,12 @@ fn a_password_may_come_from_any_pipe() {
 
 #[test]
 fn an_empty_or_endless_pipe_is_refused() {
-    for (writer, words) in [("true", "nothing was written"), ("cat /dev/zero", "than 64 KiB")] {
+    for (writer, error_text) in [("true", "nothing was written"), ("cat /dev/zero", "than 64 KiB")]
+    {
         let script = format!(r#""$0" run --server "$1" --password-file <({writer}) k echo ran"#);
         let (code, output) = bash(&script, &[&shared().url()]);
         assert_eq!(code, Some(64), "{output}");
-        assert!(output.contains("the password file") && output.contains(words), "{output}");
+        assert!(output.contains("the password file") && output.contains(error_text), "{output}");
     }
 }
 

@@ -3,7 +3,7 @@
 use super::{Answer, Misread, eligibility, fields::Fields, read, released};
 use crate::{FencingToken, Op, Reply, script::Script};
 
-/// The answer to one op of a batch: its reply, or the words with which the server refused it.
+/// The answer to one op of a batch: its reply, or the error text with which the server refused it.
 pub type MemberReply = Result<Reply, String>;
 
 /// Parses the reply to a batch of these ops.
@@ -57,11 +57,11 @@ fn begins_with(fields: &[Answer], number: u64) -> bool {
 /// The answer to an op that the reply lists.
 fn listed(op: &Op, position: u64, answer: Answer) -> Option<MemberReply> {
     if let Answer::Array(fields) = &answer
-        && let [_, Answer::Bytes(form), Answer::Bytes(words)] = fields.as_slice()
+        && let [_, Answer::Bytes(form), Answer::Bytes(error_text)] = fields.as_slice()
         && form == b"error"
     {
         // Errors escape this text when they are shown.
-        return Some(Err(String::from_utf8_lossy(words).into_owned())); // tidy: allow
+        return Some(Err(String::from_utf8_lossy(error_text).into_owned())); // tidy: allow
     }
     read(op, position, answer).ok().map(Ok)
 }

@@ -207,10 +207,10 @@ impl Fields {
             "renewed" => Some(RenewalAnswer::Renewed),
             "gone" => Some(RenewalAnswer::Gone),
             "error" => {
-                let words = self.bytes()?;
+                let error_text = self.bytes()?;
                 // Errors escape this text when they are shown.
-                let words = String::from_utf8_lossy(&words); // tidy: allow
-                Some(RenewalAnswer::Refused(words.into_owned()))
+                let error_text = String::from_utf8_lossy(&error_text); // tidy: allow
+                Some(RenewalAnswer::Refused(error_text.into_owned()))
             }
             form => self.holder(form, token).map(RenewalAnswer::Other),
         }

@@ -23,9 +23,14 @@ fn an_error_at_one_lock_is_the_answer_of_that_lock_alone() {
         let freed = released(Release::Released(alice()));
         for (op, expected) in [(acquire(1_000), granted(NOW)), (release(), freed)] {
             let replies = ask(&mut node, &names.map(|name| at(name, op.clone())));
-            let [Ok(first), Err(words), Ok(last)] = &replies[..] else { panic!("{replies:?}") };
+            let [Ok(first), Err(error_text), Ok(last)] = &replies[..] else {
+                panic!("{replies:?}")
+            };
             assert_eq!([first, last], [&expected; 2], "{kind}");
-            assert!(words.contains("'type'") || words.contains("can't run"), "{kind}: {words}");
+            assert!(
+                error_text.contains("'type'") || error_text.contains("can't run"),
+                "{kind}: {error_text}"
+            );
         }
     }
 }
@@ -95,7 +100,10 @@ fn a_server_without_memory_grants_no_lock_of_a_batch() {
         let ops = NAMES.map(|name| at(name, acquire(1_000)));
         let command = node.command(&Call::of_batch(&Batch::new(&ops).unwrap(), 7));
         let reply = node.pipeline(&[command]).remove(0);
-        assert!(reply.error().is_some_and(|words| words.contains("OOM")), "{kind}: {reply:?}");
+        assert!(
+            reply.error().is_some_and(|error_text| error_text.contains("OOM")),
+            "{kind}: {reply:?}"
+        );
         assert_eq!(node.cmd(&["DBSIZE"]).int(), 0, "{kind}");
     }
 }

@@ -59,8 +59,11 @@ fn a_denied_read_of_the_queue_is_an_error_and_no_fault_of_its_key() {
         put(&mut node, &[token(&theirs(), 500), fence(7, 500)]);
         assert!(node.cmd(&["ACL", "SETUSER", "default", "-zscore", "-zcount"]).is_ok());
         for op in [acquire(1_000), inspect()] {
-            let words = node.ask(&op).unwrap_err();
-            assert!(words.contains("can't run") || words.contains("permission"), "{kind}: {words}");
+            let error_text = node.ask(&op).unwrap_err();
+            assert!(
+                error_text.contains("can't run") || error_text.contains("permission"),
+                "{kind}: {error_text}"
+            );
         }
     }
 }
@@ -118,14 +121,14 @@ fn a_user_without_a_command_gets_an_error_and_leaves_nothing() {
             assert!(node.cmd(&["ACL", "SETUSER", "default", &format!("-{command}")]).is_ok());
             let message = node.ask(&op);
             assert!(node.cmd(&["ACL", "SETUSER", "default", "+@all"]).is_ok());
-            let words = message.unwrap_err();
+            let error_text = message.unwrap_err();
             // Inside a script, no server replies NOPERM.
             let reason = if node.is_older_than_7_2() {
                 "The user executing the script can't run this command"
             } else {
                 "ERR ACL failure in script: "
             };
-            assert!(words.contains(reason), "{kind}: {op:?} without {command}: {words}");
+            assert!(error_text.contains(reason), "{kind}: {op:?} without {command}: {error_text}");
             assert_eq!(node.read_keys(&[lock()]).0, *before, "{kind}: {op:?} without {command}");
         }
         // Without GETRANGE, only this renewal is refused.
@@ -155,9 +158,9 @@ fn a_user_without_a_key_gets_an_error_before_anything_runs() {
         let batch = Op::Renew(vec![renewal(lock()), renewal(free)]);
         for (keys, op) in [("~order:*", acquire(1_000)), ("~*order:7*", batch)] {
             node.cmd(&["ACL", "SETUSER", "default", "resetkeys", keys]);
-            let words = node.ask(&op).unwrap_err();
+            let error_text = node.ask(&op).unwrap_err();
             node.cmd(&["ACL", "SETUSER", "default", "allkeys"]);
-            assert!(words.starts_with("NOPERM"), "{kind}: {op:?} with {keys}: {words}");
+            assert!(error_text.starts_with("NOPERM"), "{kind}: {op:?} with {keys}: {error_text}");
             assert_eq!(node.read_keys(&[lock()]).0, held, "{kind}: {op:?} with {keys}");
         }
     }
@@ -182,9 +185,9 @@ fn a_primary_without_its_replicas_grants_nothing() {
             node.reset();
             put(&mut node, &before);
             assert!(node.cmd(&["CONFIG", "SET", "min-replicas-to-write", "1"]).is_ok());
-            let words = node.ask(&op).unwrap_err();
+            let error_text = node.ask(&op).unwrap_err();
             assert!(node.cmd(&["CONFIG", "SET", "min-replicas-to-write", "0"]).is_ok());
-            assert!(words.starts_with("NOREPLICAS"), "{kind}: {op:?}: {words}");
+            assert!(error_text.starts_with("NOREPLICAS"), "{kind}: {op:?}: {error_text}");
             assert_eq!(node.read_keys(&[lock()]).0, before, "{kind}: {op:?}");
         }
     }
@@ -207,8 +210,8 @@ fn a_replica_answers_nothing_that_may_be_stale() {
             force_release(),
             inspect(),
         ] {
-            let words = node.ask(&op).unwrap_err();
-            assert!(words.contains("READONLY"), "{kind}: {op:?}: {words}");
+            let error_text = node.ask(&op).unwrap_err();
+            assert!(error_text.contains("READONLY"), "{kind}: {op:?}: {error_text}");
         }
     }
 }
@@ -222,8 +225,8 @@ fn a_demoted_primary_confirms_no_lease() {
         put(&mut node, &[token(&ours(), 1_000), fence(7, 90_000_000)]);
         assert!(node.cmd(&["REPLICAOF", "127.0.0.1", "1"]).is_ok());
         for op in [acquire(1_000), resume(1_000), confirm(), renew(1_000)] {
-            let words = node.ask(&op).unwrap_err();
-            assert!(words.contains("READONLY"), "{kind}: {op:?}: {words}");
+            let error_text = node.ask(&op).unwrap_err();
+            assert!(error_text.contains("READONLY"), "{kind}: {op:?}: {error_text}");
         }
     }
 }

@@ -11,9 +11,9 @@ fn translated(text: &str) -> String {
 }
 
 #[track_caller]
-fn assert_refused(text: &str, words: &str) {
+fn assert_refused(text: &str, error_text: &str) {
     let error = list(text).unwrap_err();
-    assert!(error.to_string().contains(words), "{text}: {error}");
+    assert!(error.to_string().contains(error_text), "{text}: {error}");
     assert!(!format!("{error} {error:?}").contains("hunter"), "{error}");
 }
 
@@ -97,7 +97,7 @@ fn settings_of_pools_and_timeouts_have_no_effect() {
 
 #[test]
 fn what_would_weaken_or_change_the_lock_is_never_ignored() {
-    for (text, words) in [
+    for (text, error_text) in [
         ("redis://h?keyPrefix=app:", "`key_prefix` would change the key"),
         ("redis://h?read_only=true", "`read_only`"),
         ("redis://h?ttl=5", "`ttl`"),
@@ -116,7 +116,7 @@ fn what_would_weaken_or_change_the_lock_is_never_ignored() {
         ("rediss://h?ssl_check_hostname=false", "`server_name=NAME`"),
         ("redis://h/0#hunter", "the only fragment is `#insecure`"),
     ] {
-        assert_refused(text, words);
+        assert_refused(text, error_text);
     }
 }
 

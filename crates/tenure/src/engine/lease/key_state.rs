@@ -32,7 +32,7 @@ impl KeyState {
             RenewalAnswer::Renewed => Self::Ours,
             RenewalAnswer::Gone => Self::Gone,
             RenewalAnswer::Other(holder) => Self::Other(holder),
-            RenewalAnswer::Refused(words) => Self::Indeterminate(node.refusal(&words)),
+            RenewalAnswer::Refused(error_text) => Self::Indeterminate(node.refusal(&error_text)),
         }
     }
 

@@ -27,8 +27,8 @@ pub(super) async fn forgetfulness(
         return Err(NodeError::new(inquiry.name(), NodeErrorKind::Protocol));
     };
     let found = match marker {
-        Err(words) if words.starts_with("WRONGTYPE") => MarkerFound::OtherType,
-        Err(words) => return Ok(Some(inquiry.refusal(words))),
+        Err(error_text) if error_text.starts_with("WRONGTYPE") => MarkerFound::OtherType,
+        Err(error_text) => return Ok(Some(inquiry.refusal(error_text))),
         Ok(_) => bytes_of(marker).map_or(MarkerFound::Nothing, MarkerFound::Text),
     };
     let info = bytes_of(info).and_then(|info| str::from_utf8(info).ok()).unwrap_or_default();

@@ -96,7 +96,7 @@ impl ServerReader {
             let Some(glance) = entry else { continue };
             let error = match glance.read(&mut replies) {
                 Ok(()) => continue,
-                Err(GlanceError::Refused(words)) => self.inquiry.refusal(&words),
+                Err(GlanceError::Refused(error_text)) => self.inquiry.refusal(&error_text),
                 Err(GlanceError::Malformed) => self.malformed(),
             };
             if !matches!(error.kind(), NodeErrorKind::Migrating | NodeErrorKind::WrongNode) {

@@ -388,7 +388,7 @@ mod tests {
     #[test]
     fn a_bad_period_is_refused_with_its_bound() {
         let bad = |period: Period| period.record_name().unwrap_err().to_string();
-        for (period, words) in [
+        for (period, error_text) in [
             (Period::every(Duration::ZERO), "every is 0ns; a period has 1 s to 366 days"),
             (Period::every(Duration::MAX), "366 days"),
             (Period::named(""), "period is 0 bytes long; it must have 1 to 64 bytes"),
@@ -396,7 +396,7 @@ mod tests {
             (Period::named("x").keep(Duration::ZERO), "keep is 0ns"),
         ] {
             let error = bad(period);
-            assert!(error.contains(words), "{error}");
+            assert!(error.contains(error_text), "{error}");
         }
     }
 }

@@ -13,21 +13,21 @@ use crate::{
 ///
 /// The op counts as possibly applied unless the reply is known to rule that out: a script keeps the
 /// writes before its error, and a proxy that has lost its server cannot know what that has done.
-pub(super) fn of_reply(node: &Arc<str>, address: &ServerAddress, words: &str) -> NodeError {
-    let is_from_script = words.contains("@user_script");
-    let words = without_place(words);
-    let shown = shortened(&address.blot_out(words));
-    if lacks_database(words) {
+pub(super) fn of_reply(node: &Arc<str>, address: &ServerAddress, error_text: &str) -> NodeError {
+    let is_from_script = error_text.contains("@user_script");
+    let error_text = without_place(error_text);
+    let shown = shortened(&address.blot_out(error_text));
+    if lacks_database(error_text) {
         return NodeError::new(node, NodeErrorKind::WrongAddress)
             .described_as("does not have the database of this address")
             .with_source(format!("{shown}; write the address without a database"));
     }
-    if is_login_outage(words) {
+    if is_login_outage(error_text) {
         return NodeError::new(node, NodeErrorKind::Busy)
             .reworded(Some("cannot check logins now"), "try again later")
             .with_source(shown);
     }
-    let (kind, effect) = classify(words);
+    let (kind, effect) = classify(error_text);
     let mut error = match kind {
         NodeErrorKind::ReadOnly => of_replica(node, address),
         // The login of this connection has ended.
@@ -46,13 +46,13 @@ pub(super) fn of_reply(node: &Arc<str>, address: &ServerAddress, words: &str) ->
         error = error.remedied_by(Remedy::NewCredentials);
     }
     // A node of a cluster that is down works itself, and may have other locks.
-    if kind == NodeErrorKind::Down && first_word(words) != "MASTERDOWN" {
+    if kind == NodeErrorKind::Down && first_word(error_text) != "MASTERDOWN" {
         error = error.remedied_by(Remedy::Wait);
     }
-    if denies_key(words) {
+    if denies_key(error_text) {
         error = error.reworded(None, KEY_ADVICE);
     }
-    if is_protected_mode(words) {
+    if is_protected_mode(error_text) {
         error = error.reworded(Some("is in protected mode"), PROTECTED_MODE_ADVICE);
     }
     let explained = SCRIPT_REFUSALS.iter().find(|(part, ..)| shown.contains(part));
@@ -91,23 +91,23 @@ const SCRIPT_REFUSALS: [(&str, &str, &str); 3] = [
 
 /// Converts the error reply to a login. An unknown one may pass, since services have their own words
 /// for an outage of whatever checks their logins.
-pub(super) fn of_login(node: &Arc<str>, address: &ServerAddress, words: &str) -> NodeError {
-    if !is_unknown(words) {
-        return of_reply(node, address, words);
+pub(super) fn of_login(node: &Arc<str>, address: &ServerAddress, error_text: &str) -> NodeError {
+    if !is_unknown(error_text) {
+        return of_reply(node, address, error_text);
     }
     NodeError::new(node, NodeErrorKind::Refused)
         .remedied_by(Remedy::Wait)
         .reworded(Some("refused the login"), "try again; if that lasts, check the server's log")
-        .with_source(shortened(&address.blot_out(words)))
+        .with_source(shortened(&address.blot_out(error_text)))
 }
 
 /// Whether nothing is known about the cause of an error.
-pub(super) fn is_unknown(words: &str) -> bool {
-    classify_known(words).is_none() && !is_login_outage(words)
+pub(super) fn is_unknown(error_text: &str) -> bool {
+    classify_known(error_text).is_none() && !is_login_outage(error_text)
 }
 
 /// Whether ElastiCache or Memorystore cannot check a login now. Both advise a retry.
-fn is_login_outage(words: &str) -> bool {
+fn is_login_outage(error_text: &str) -> bool {
     const BEGINNINGS: [&str; 5] = [
         "err service is not available",
         "err iam authentication service is not available",
@@ -115,8 +115,8 @@ fn is_login_outage(words: &str) -> bool {
         "err (err_iam_exhausted)",
         "err (err_iam_other)",
     ];
-    let words = words.to_ascii_lowercase();
-    BEGINNINGS.iter().any(|beginning| words.starts_with(beginning))
+    let error_text = error_text.to_ascii_lowercase();
+    BEGINNINGS.iter().any(|beginning| error_text.starts_with(beginning))
 }
 
 /// The error of a server that is a replica. Only a user who wrote its address can write another.
@@ -143,48 +143,50 @@ pub(super) fn is_of_replica(error: &NodeError) -> bool {
 ///
 /// Any text may follow the code, since Redis and Valkey differ. Older versions of Kvrocks put `ERR`
 /// before the code, and only their exact words count.
-pub(super) fn is_noscript(words: &str) -> bool {
-    first_word(words) == "NOSCRIPT" || words.starts_with("ERR NOSCRIPT No matching script")
+pub(super) fn is_noscript(error_text: &str) -> bool {
+    first_word(error_text) == "NOSCRIPT"
+        || error_text.starts_with("ERR NOSCRIPT No matching script")
 }
 
 /// Whether `EVAL` may succeed after this error of `EVALSHA`. A user's Redis client may have put its
 /// own words before those of an unknown command.
-pub(crate) fn lacks_script(words: &str) -> bool {
-    let lower = words.to_ascii_lowercase();
+pub(crate) fn lacks_script(error_text: &str) -> bool {
+    let lower = error_text.to_ascii_lowercase();
     let is_about_command = lower.starts_with("noperm") || lower.contains("unknown ");
-    is_noscript(words) || is_about_command && lower.contains("evalsha")
+    is_noscript(error_text) || is_about_command && lower.contains("evalsha")
 }
 
 /// Whether the user's ACL denies a key, and not a command or a channel.
-pub(crate) fn denies_key(words: &str) -> bool {
+pub(crate) fn denies_key(error_text: &str) -> bool {
     let signs = ["one of the keys", "access a key", "' key"];
-    first_word(words) == "NOPERM" && signs.iter().any(|sign| words.contains(sign))
+    first_word(error_text) == "NOPERM" && signs.iter().any(|sign| error_text.contains(sign))
 }
 
 /// Whether the server admits no client from another host, since it has no password. It closes the
 /// connection after this reply.
-pub(super) fn is_protected_mode(words: &str) -> bool {
-    first_word(words) == "DENIED" && words.contains("protected mode")
+pub(super) fn is_protected_mode(error_text: &str) -> bool {
+    first_word(error_text) == "DENIED" && error_text.contains("protected mode")
 }
 
 /// Whether a cluster node does not serve a slot now.
-pub(super) fn is_of_slot(words: &str) -> bool {
-    matches!(first_word(words), "MOVED" | "ASK" | "TRYAGAIN" | "CLUSTERDOWN")
+pub(super) fn is_of_slot(error_text: &str) -> bool {
+    matches!(first_word(error_text), "MOVED" | "ASK" | "TRYAGAIN" | "CLUSTERDOWN")
 }
 
 /// Whether the server refuses a script whose keys are in several slots.
-pub(super) fn is_cross_slot(words: &str) -> bool {
-    first_word(words) == "CROSSSLOT"
+pub(super) fn is_cross_slot(error_text: &str) -> bool {
+    first_word(error_text) == "CROSSSLOT"
 }
 
 /// Whether the server never runs this command, because it does not know it or does not permit it
 /// for this user.
-pub(super) fn refuses(words: &str, command: &str) -> bool {
-    let words = without_arguments(words).to_ascii_lowercase();
+pub(super) fn refuses(error_text: &str, command: &str) -> bool {
+    let error_text = without_arguments(error_text).to_ascii_lowercase();
     let is_named = |quote: char| {
         let quoted = format!("{quote}{command}{quote}");
-        let is_denied = words.starts_with("noperm") && words.contains(&format!("{quoted} command"));
-        is_denied || words.starts_with("err unknown") && words.contains(&quoted)
+        let is_denied =
+            error_text.starts_with("noperm") && error_text.contains(&format!("{quoted} command"));
+        is_denied || error_text.starts_with("err unknown") && error_text.contains(&quoted)
     };
     is_named('\'') || is_named('`')
 }
@@ -194,16 +196,16 @@ pub(super) fn refuses(words: &str, command: &str) -> bool {
 ///
 /// `inputs` are the names that the server may repeat: the user, the key, and the token. No word in
 /// them counts, since a script without messages removes the waiters of other clients.
-pub(super) fn refuses_messages(words: &str, inputs: &[&[u8]]) -> bool {
-    let mut words = without_arguments(words).to_owned();
+pub(super) fn refuses_messages(error_text: &str, inputs: &[&[u8]]) -> bool {
+    let mut error_text = without_arguments(error_text).to_owned();
     for input in inputs.iter().filter_map(|input| std::str::from_utf8(input).ok()) {
         if names_messages(input) {
-            words = words.replace(input, " ");
+            error_text = error_text.replace(input, " ");
         }
     }
     // The codes of Redis itself, such as OOM, have other reasons.
-    let is_general = matches!(first_word(&words), "ERR" | "NOPERM");
-    is_general && names_messages(&words)
+    let is_general = matches!(first_word(&error_text), "ERR" | "NOPERM");
+    is_general && names_messages(&error_text)
 }
 
 fn names_messages(text: &str) -> bool {
@@ -213,11 +215,11 @@ fn names_messages(text: &str) -> bool {
 }
 
 /// Whether the server refuses `SELECT`: it has fewer databases, or is a cluster or a proxy with one.
-fn lacks_database(words: &str) -> bool {
-    let is_unknown = first_word(words) == "ERR" && refuses(words, "select");
+fn lacks_database(error_text: &str) -> bool {
+    let is_unknown = first_word(error_text) == "ERR" && refuses(error_text, "select");
     is_unknown
-        || words.starts_with("ERR SELECT is not allowed")
-        || words.starts_with("ERR DB index is out of range")
+        || error_text.starts_with("ERR SELECT is not allowed")
+        || error_text.starts_with("ERR DB index is out of range")
 }
 
 /// What a request has written on the server, or may still write, after an error reply.
@@ -228,23 +230,23 @@ enum Effect {
 }
 
 /// The kind of an error reply decides whether it passes with time; an unknown one does not.
-fn classify(words: &str) -> (NodeErrorKind, Effect) {
-    classify_known(words).unwrap_or((NodeErrorKind::Refused, Effect::Possible))
+fn classify(error_text: &str) -> (NodeErrorKind, Effect) {
+    classify_known(error_text).unwrap_or((NodeErrorKind::Refused, Effect::Possible))
 }
 
-fn classify_known(words: &str) -> Option<(NodeErrorKind, Effect)> {
-    if is_noscript(words) {
+fn classify_known(error_text: &str) -> Option<(NodeErrorKind, Effect)> {
+    if is_noscript(error_text) {
         return Some((NodeErrorKind::Refused, Effect::None));
     }
-    if let Some(kind) = kind_of_code(first_word(words)) {
+    if let Some(kind) = kind_of_code(first_word(error_text)) {
         return Some((kind, Effect::None));
     }
-    let words = without_arguments(words).to_ascii_lowercase();
+    let error_text = without_arguments(error_text).to_ascii_lowercase();
     // twemproxy has no `errno` to report if its server closes the connection in good order.
-    if words == "err unknown" {
+    if error_text == "err unknown" {
         return Some((NodeErrorKind::Disconnected, Effect::Possible));
     }
-    let (_, kind, effect) = TEXTS.iter().find(|(part, ..)| words.contains(part))?;
+    let (_, kind, effect) = TEXTS.iter().find(|(part, ..)| error_text.contains(part))?;
     Some((*kind, *effect))
 }
 
@@ -329,38 +331,39 @@ const TEXTS: &[(&str, NodeErrorKind, Effect)] = {
 };
 
 /// Redis 6 reports an error inside a script as `ERR Error running script (call to f_…):
-/// @user_script:3: @user_script: 3: -READONLY …`. Returns the words of the command that failed.
-fn without_place(words: &str) -> &str {
-    let inner = words.rsplit_once("@user_script: ").and_then(|(_, inner)| inner.split_once(": "));
-    inner.map_or(words, |(_line, inner)| inner.strip_prefix('-').unwrap_or(inner))
+/// @user_script:3: @user_script: 3: -READONLY …`. Returns the failed command's error text.
+fn without_place(error_text: &str) -> &str {
+    let inner =
+        error_text.rsplit_once("@user_script: ").and_then(|(_, inner)| inner.split_once(": "));
+    inner.map_or(error_text, |(_line, inner)| inner.strip_prefix('-').unwrap_or(inner))
 }
 
-fn first_word(words: &str) -> &str {
-    words.split_ascii_whitespace().next().unwrap_or_default()
+fn first_word(error_text: &str) -> &str {
+    error_text.split_ascii_whitespace().next().unwrap_or_default()
 }
 
 /// Removes the repeated arguments, which may contain a whole script.
-fn without_arguments(words: &str) -> &str {
-    words.split(", with args").next().unwrap_or(words)
+fn without_arguments(error_text: &str) -> &str {
+    error_text.split(", with args").next().unwrap_or(error_text)
 }
 
-/// The server's own words, of limited length and ready for advice to follow.
-fn shortened(words: &str) -> String {
-    Shown::new(without_full_stop(without_arguments(words))).to_string()
+/// The server's own error text, of limited length and ready for advice to follow.
+fn shortened(error_text: &str) -> String {
+    Shown::new(without_full_stop(without_arguments(error_text))).to_string()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn kind(words: &str) -> NodeErrorKind {
-        classify(words).0
+    fn kind(error_text: &str) -> NodeErrorKind {
+        classify(error_text).0
     }
 
     #[test]
     fn each_refusal_has_its_kind() {
         use NodeErrorKind as Kind;
-        for (words, expected) in [
+        for (error_text, expected) in [
             ("NOAUTH Authentication required.", Kind::PasswordMissing),
             ("WRONGPASS invalid username-password pair or user is disabled.", Kind::Denied),
             ("ERR WRONGPASS the token has expired", Kind::Denied),
@@ -383,13 +386,13 @@ mod tests {
             ("ERR Connection refused", Kind::Unreachable),
             ("ERR syntax error", Kind::Refused),
         ] {
-            assert_eq!(kind(words), expected, "{words}");
+            assert_eq!(kind(error_text), expected, "{error_text}");
         }
     }
 
     #[test]
     fn only_a_known_refusal_rules_out_an_effect() {
-        for words in [
+        for error_text in [
             "OOM command not allowed when used memory > 'maxmemory'.",
             "ERR unknown command 'EVALSHA', with args beginning with: 'x'",
             "ERR Script attempted to execute a command while the cluster is down",
@@ -398,9 +401,9 @@ mod tests {
             "NOSCRIPT No matching script. Please use EVAL.",
             "ERR NOSCRIPT No matching script. Please use EVAL",
         ] {
-            assert_eq!(classify(words).1, Effect::None, "{words}");
+            assert_eq!(classify(error_text).1, Effect::None, "{error_text}");
         }
-        for words in [
+        for error_text in [
             "ERR Unknown command called from script",
             "ERR ACL failure in script: User u has no permissions to run the 'zrem' command",
             "ERR Script attempted to access a non local key in a cluster node",
@@ -410,34 +413,34 @@ mod tests {
             "ERR NOSCRIPT is not what I mean",
             "",
         ] {
-            assert_eq!(classify(words).1, Effect::Possible, "{words}");
+            assert_eq!(classify(error_text).1, Effect::Possible, "{error_text}");
         }
     }
 
     #[test]
     fn an_error_inside_a_script_of_redis_6_is_that_of_its_command() {
         let place = "ERR Error running script (call to f_a8e0): @user_script:1: @user_script: 1: ";
-        for words in [
+        for error_text in [
             "READONLY You can't write against a read only replica.",
             "MISCONF Redis is configured to save RDB snapshots, but: it is not able to.",
         ] {
-            assert_eq!(without_place(&format!("{place}-{words}")), words);
-            assert_eq!(without_place(words), words);
+            assert_eq!(without_place(&format!("{place}-{error_text}")), error_text);
+            assert_eq!(without_place(error_text), error_text);
         }
-        let words = "The user executing the script can't run this command or subcommand";
-        assert_eq!(without_place(&format!("{place}{words}")), words);
+        let error_text = "The user executing the script can't run this command or subcommand";
+        assert_eq!(without_place(&format!("{place}{error_text}")), error_text);
         let later = "READONLY You can't write. script: a8e0, on @user_script:1.";
         assert_eq!(without_place(later), later);
     }
 
     #[test]
     fn a_refused_command_is_known_by_its_name() {
-        for words in [
+        for error_text in [
             "NOPERM this user has no permissions to run the 'evalsha' command",
             "NOPERM User u has no permissions to run the 'evalsha' command",
             "ERR unknown command `EVALSHA`, with args beginning with: `x`",
         ] {
-            assert!(refuses(words, "evalsha") && !refuses(words, "eval"), "{words}");
+            assert!(refuses(error_text, "evalsha") && !refuses(error_text, "eval"), "{error_text}");
         }
         assert!(!refuses("NOSCRIPT No matching script. Please use EVAL.", "evalsha"));
         assert!(!refuses("NOPERM No permissions to access a key", "evalsha"));
@@ -446,28 +449,30 @@ mod tests {
     #[test]
     fn words_that_the_server_repeats_decide_nothing() {
         let inputs: [&[u8]; 3] = [b"publish", b"pubsub:7", b"0123@publish-job"];
-        for words in [
+        for error_text in [
             "NOPERM User publisher has no permissions to run the 'evalsha' command",
             "NOPERM User publish has no permissions to run the 'evalsha' command",
             "NOPERM User u has no permissions to access the '{pubsub:7}:tenure.fence' key",
             "ERR unknown command 'EVAL', with args beginning with: 'redis.pcall('PUBLISH''",
             "OOM command not allowed; PUBLISH is not the reason",
         ] {
-            assert!(!refuses_messages(words, &inputs), "{words}");
+            assert!(!refuses_messages(error_text, &inputs), "{error_text}");
         }
-        let words = "ERR bad lua script for redis cluster, 'PUBLISH' is not supported";
-        assert!(refuses_messages(words, &inputs) && refuses_messages(words, &[b"P"]));
-        assert!(refuses_messages(&words.replace("PUBLISH", "SPUBLISH"), &inputs));
+        let error_text = "ERR bad lua script for redis cluster, 'PUBLISH' is not supported";
+        assert!(refuses_messages(error_text, &inputs) && refuses_messages(error_text, &[b"P"]));
+        assert!(refuses_messages(&error_text.replace("PUBLISH", "SPUBLISH"), &inputs));
         assert!(!refuses("NOPERM User u has no permissions to access the 'eval' key", "eval"));
-        let words = "ERR unknown command 'X', with args beginning with: 'eval' 'invalid password'";
-        assert!(!refuses(words, "eval"));
+        let error_text =
+            "ERR unknown command 'X', with args beginning with: 'eval' 'invalid password'";
+        assert!(!refuses(error_text, "eval"));
         assert_eq!(kind("ERR no, with args: 'max number of clients'"), NodeErrorKind::Refused);
     }
 
     #[test]
     fn an_error_repeats_nothing_that_was_sent() {
-        let words = "ERR unknown command 'HELLO', with args beginning with: '3' 'AUTH' 'hunter2'";
-        assert!(!shortened(words).contains("hunter2"));
+        let error_text =
+            "ERR unknown command 'HELLO', with args beginning with: '3' 'AUTH' 'hunter2'";
+        assert!(!shortened(error_text).contains("hunter2"));
         assert!(is_noscript("NOSCRIPT No matching script.") && !is_noscript("ERR NOSCRIPT"));
     }
 }

@@ -218,15 +218,16 @@ impl Handshake {
             }
             (Step::Hello, incoming) => self.handle_refused_hello(&incoming, out),
             (Step::SecondHello, Incoming::Map(fields)) => self.hello = Some(Hello::read(&fields)),
-            (Step::SecondHello, Incoming::Error(words)) => {
-                self.refusal = Some(self.server.refusal(&words)).filter(NodeError::is_retryable);
+            (Step::SecondHello, Incoming::Error(error_text)) => {
+                self.refusal =
+                    Some(self.server.refusal(&error_text)).filter(NodeError::is_retryable);
             }
-            (Step::Auth, Incoming::Error(words)) if self.needs_no_password(&words) => {}
-            (Step::Auth | Step::Ping, Incoming::Error(words)) => {
-                self.refusal = Some(self.server.login_refusal(&words));
+            (Step::Auth, Incoming::Error(error_text)) if self.needs_no_password(&error_text) => {}
+            (Step::Auth | Step::Ping, Incoming::Error(error_text)) => {
+                self.refusal = Some(self.server.login_refusal(&error_text));
             }
-            (Step::Select, Incoming::Error(words)) => {
-                self.refusal = Some(self.server.refusal(&words));
+            (Step::Select, Incoming::Error(error_text)) => {
+                self.refusal = Some(self.server.refusal(&error_text));
             }
             _ => {}
         }
@@ -237,14 +238,14 @@ impl Handshake {
     fn handle_refused_hello(&mut self, incoming: &Incoming, out: &mut BytesMut) {
         use NodeErrorKind as Kind;
         let error = match incoming {
-            Incoming::Error(words) => self.server.login_refusal(words),
+            Incoming::Error(error_text) => self.server.login_refusal(error_text),
             _ => self.server.error(Kind::Protocol),
         };
         // Envoy does not read the login in `HELLO`, and demands `AUTH` first.
-        let demands_auth = matches!(incoming, Incoming::Error(words) if words.starts_with("NOAUTH"))
+        let demands_auth = matches!(incoming, Incoming::Error(text) if text.starts_with("NOAUTH"))
             && self.server.address.login.is_some();
         let refuses_all =
-            matches!(incoming, Incoming::Error(words) if fault::is_protected_mode(words));
+            matches!(incoming, Incoming::Error(error_text) if fault::is_protected_mode(error_text));
         let may_concern_hello = matches!(
             error.kind(),
             Kind::UnknownCommand | Kind::Protocol | Kind::NoPermission | Kind::Refused
@@ -255,7 +256,7 @@ impl Handshake {
             return;
         }
         self.log_in(out);
-        if matches!(incoming, Incoming::Error(words) if fault::is_unknown(words)) {
+        if matches!(incoming, Incoming::Error(error_text) if fault::is_unknown(error_text)) {
             self.say_hello_again(out);
         }
         self.select(out);
@@ -273,10 +274,10 @@ impl Handshake {
 
     /// Whether this error refuses the password only because the default user needs none. With that
     /// user's name, as in the address, the server would have accepted any password.
-    fn needs_no_password(&self, words: &str) -> bool {
+    fn needs_no_password(&self, error_text: &str) -> bool {
         let Some(login) = self.server.address.credentials() else { return false };
         let is_default = login.user.as_ref().is_some_and(|user| user.expose() == DEFAULT_USER);
-        is_default && words.contains("without any password configured")
+        is_default && error_text.contains("without any password configured")
     }
 
     /// Whether all replies have arrived.

@@ -221,15 +221,15 @@ impl Inquiry {
     ) -> Result<Vec<Result<Answer, String>>, NodeError> {
         let replies = self.converse(commands.out, commands.count, false).await?;
         let read = |reply| match reply {
-            Incoming::Error(words) => Err(words),
+            Incoming::Error(error_text) => Err(error_text),
             reply => Ok(answer_of(reply)),
         };
         Ok(replies.into_iter().map(read).collect())
     }
 
     /// Converts an error reply.
-    pub(crate) fn refusal(&self, words: &str) -> NodeError {
-        self.server.refusal(words)
+    pub(crate) fn refusal(&self, error_text: &str) -> NodeError {
+        self.server.refusal(error_text)
     }
 
     pub(super) async fn subscribe(&mut self, channel: &[u8]) -> Result<(), NodeError> {
@@ -253,7 +253,7 @@ impl Inquiry {
         is_answered_by_push: bool,
     ) -> Result<Incoming, NodeError> {
         match self.converse(out, 1, is_answered_by_push).await?.pop() {
-            Some(Incoming::Error(words)) => Err(self.refusal(&words)),
+            Some(Incoming::Error(error_text)) => Err(self.refusal(&error_text)),
             answer => answer.ok_or_else(|| self.server.error(NodeErrorKind::Protocol)),
         }
     }

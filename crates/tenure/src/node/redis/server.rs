@@ -36,12 +36,12 @@ impl Server {
     }
 
     /// Converts an error reply of this server.
-    pub(super) fn refusal(&self, words: &str) -> NodeError {
-        fault::of_reply(&self.name, &self.address, words)
+    pub(super) fn refusal(&self, error_text: &str) -> NodeError {
+        fault::of_reply(&self.name, &self.address, error_text)
     }
 
     /// Converts its error reply to a login.
-    pub(super) fn login_refusal(&self, words: &str) -> NodeError {
-        fault::of_login(&self.name, &self.address, words)
+    pub(super) fn login_refusal(&self, error_text: &str) -> NodeError {
+        fault::of_login(&self.name, &self.address, error_text)
     }
 }

@@ -54,14 +54,14 @@ fn assert_shown(text: &str) {
 }
 
 /// A blob error may contain any bytes, including a line end.
-fn blob_error(words: &str) -> Vec<u8> {
-    format!("!{}\r\n{words}\r\n", words.len()).into_bytes()
+fn blob_error(error_text: &str) -> Vec<u8> {
+    format!("!{}\r\n{error_text}\r\n", error_text.len()).into_bytes()
 }
 
 #[test]
 fn server_text_in_any_error_is_plain_and_without_the_password() {
-    let words = format!("ERR {ODD} {PASSWORD} {}", PASSWORD.to_uppercase());
-    let server = server(move |_| blob_error(&words));
+    let error_text = format!("ERR {ODD} {PASSWORD} {}", PASSWORD.to_uppercase());
+    let server = server(move |_| blob_error(&error_text));
     let client = blocking::Client::connect(&url(&server)).unwrap();
     let lock = client.lock("k").with_options(LockOptions::new().ttl(ms(10_000)));
     let token = "00112233445566778899aabbccddeeff@me".parse().unwrap();
@@ -98,10 +98,10 @@ fn server_text_in_a_greeting_is_plain_and_without_the_password() {
 fn server_text_about_one_lease_of_a_batch_is_plain_and_without_the_password() {
     let server = server(|asked| match asked.script {
         "renew" => {
-            let words = format!("ERR {ODD} {PASSWORD}");
+            let error_text = format!("ERR {ODD} {PASSWORD}");
             let number = &asked.number;
             let header = format!("*2\r\n${}\r\n{number}\r\n*2\r\n$5\r\nerror\r\n", number.len());
-            format!("{header}${}\r\n{words}\r\n", words.len()).into_bytes()
+            format!("{header}${}\r\n{error_text}\r\n", error_text.len()).into_bytes()
         }
         "acquire" => asked.reply(&["granted", "7"]),
         _ => blob_error("ERR no"),

@@ -72,7 +72,9 @@ fn an_endless_script_is_reported() {
         let begin = |raw: &mut Raw| {
             runner.borrow_mut().send(&["EVAL", "while true do end", "0"]);
             eventually(LIMIT, "it is busy", || {
-                raw.cmd(&["GET", "x"]).error().is_some_and(|words| words.starts_with("BUSY"))
+                raw.cmd(&["GET", "x"])
+                    .error()
+                    .is_some_and(|error_text| error_text.starts_with("BUSY"))
             });
         };
         let end = |raw: &mut Raw| {
@@ -139,9 +141,11 @@ fn too_many_clients_are_reported() {
 /// The message of a proxy or a managed service that refuses scripts.
 #[test]
 fn a_server_without_scripts_is_reported() {
-    let words = "-ERR unknown command 'EVAL', with args beginning with: 'local K' \r\n";
+    let error_text = "-ERR unknown command 'EVAL', with args beginning with: 'local K' \r\n";
     let server = FakeServer::tcp(move |_| {
-        move |command: Vec<Vec<u8>>| fake::greet(&command, "run").unwrap_or_else(|| words.into())
+        move |command: Vec<Vec<u8>>| {
+            fake::greet(&command, "run").unwrap_or_else(|| error_text.into())
+        }
     });
     let client = connect(&server.url());
     for _ in 0..2 {
@@ -169,7 +173,9 @@ fn a_loading_server_is_reported() {
             ok(raw, &["DEBUG", "POPULATE", "20000", "k", "64"]);
             runner.borrow_mut().send(&["DEBUG", "RELOAD"]);
             eventually(LIMIT, "it is loading", || {
-                raw.cmd(&["GET", "x"]).error().is_some_and(|words| words.starts_with("LOADING"))
+                raw.cmd(&["GET", "x"])
+                    .error()
+                    .is_some_and(|error_text| error_text.starts_with("LOADING"))
             });
         };
         let end = |raw: &mut Raw| {

@@ -78,10 +78,13 @@ fn without(kind: ServerKind, server: &Server, command: &str) {
         }
         Err(error) => {
             let error = node_error(&error);
-            let words = std::error::Error::source(error).unwrap().to_string();
-            assert_eq!(error.kind(), NodeErrorKind::NoPermission, "{kind}: {words}");
-            let words = words.to_lowercase();
-            assert!(words.contains(command) || words.contains("script"), "{command}: {words}");
+            let error_text = std::error::Error::source(error).unwrap().to_string();
+            assert_eq!(error.kind(), NodeErrorKind::NoPermission, "{kind}: {error_text}");
+            let error_text = error_text.to_lowercase();
+            assert!(
+                error_text.contains(command) || error_text.contains("script"),
+                "{command}: {error_text}"
+            );
         }
     }
     assert!(!exists(server, &key), "{kind} without {command}: a key is left");
@@ -97,8 +100,8 @@ fn permissions_of_release_and_renewal_are_checked_at_the_start() {
             let lock =
                 client.lock(unique_key("lacking")).with_options(LockOptions::new().ttl(LONG));
             for error in [lock.try_acquire().unwrap_err(), lock.steal().unwrap_err()] {
-                let words = std::error::Error::source(node_error(&error)).unwrap().to_string();
-                assert!(words.contains(&format!("'{command}'")), "{kind}: {words}");
+                let error_text = std::error::Error::source(node_error(&error)).unwrap().to_string();
+                assert!(error_text.contains(&format!("'{command}'")), "{kind}: {error_text}");
             }
             // The same connection works once the permission is granted.
             revoke(&server, &format!("+{command}"));
@@ -117,8 +120,11 @@ fn a_renamed_command_is_named_before_the_work() {
             let error = lock.try_acquire().unwrap_err();
             let error = node_error(&error);
             assert_eq!(error.kind(), NodeErrorKind::UnknownCommand, "{kind}: {error:?}");
-            let words = std::error::Error::source(error).unwrap().to_string();
-            assert!(words.contains(&format!("'{}'", command.to_lowercase())), "{kind}: {words}");
+            let error_text = std::error::Error::source(error).unwrap().to_string();
+            assert!(
+                error_text.contains(&format!("'{}'", command.to_lowercase())),
+                "{kind}: {error_text}"
+            );
         }
     });
 }
@@ -149,8 +155,11 @@ fn a_permission_revoked_while_held_is_named_by_each_server() {
             let error = guard.extend(LONG * 2).unwrap_err();
             let ExtendError::Unconfirmed(errors) = &error else { panic!("{error}") };
             assert_eq!(errors.first().kind(), NodeErrorKind::NoPermission, "{kind}: {errors}");
-            let words = std::error::Error::source(errors.first()).unwrap().to_string();
-            assert!(words.contains("script") || words.contains(&commands[0][1..]), "{words}");
+            let error_text = std::error::Error::source(errors.first()).unwrap().to_string();
+            assert!(
+                error_text.contains("script") || error_text.contains(&commands[0][1..]),
+                "{error_text}"
+            );
         }
         let guard = hold().unwrap();
         revoke(&server, "-del");

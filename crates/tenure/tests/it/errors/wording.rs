@@ -11,10 +11,10 @@ use crate::{
 pub(super) const PREFIX_ADVICE: &str = "a key's prefix may be missing";
 
 /// The errors of an attempt and of a commit, at a server that refuses their scripts with these words.
-fn errors_after(words: &'static str) -> [String; 2] {
+fn errors_after(error_text: &'static str) -> [String; 2] {
     let proxy = RefusingProxy::to(any(), move |command| {
         let is_concerned = command.iter().any(|word| word == b"refused");
-        is_concerned.then(|| Refusal::Error(words.to_owned()))
+        is_concerned.then(|| Refusal::Error(error_text.to_owned()))
     });
     let client = connect(&proxy.url());
     let guard = client.lock(unique_key("held")).ttl(LONG).acquire_within(LIMIT).unwrap();
@@ -25,14 +25,14 @@ fn errors_after(words: &'static str) -> [String; 2] {
 
 #[test]
 fn only_the_refusal_of_a_key_suggests_a_prefix() {
-    for (words, is_of_key) in [
+    for (error_text, is_of_key) in [
         ("NOPERM this user has no permissions to access one of the keys used as arguments", true),
         ("NOPERM No permissions to access a key", true),
         ("NOPERM User app has no permissions to access the 'stock' key", true),
         ("NOPERM User app has no permissions to run the 'time' command", false),
         ("NOPERM No permissions to access a channel", false),
     ] {
-        for error in errors_after(words) {
+        for error in errors_after(error_text) {
             assert_eq!(error.contains(PREFIX_ADVICE), is_of_key, "{error}");
         }
     }
@@ -40,7 +40,7 @@ fn only_the_refusal_of_a_key_suggests_a_prefix() {
 
 #[test]
 fn no_full_stop_of_a_server_precedes_advice() {
-    for words in [
+    for error_text in [
         "WRONGPASS invalid username-password pair or user is disabled.",
         "NOREPLICAS Not enough good replicas to write.",
         "NOPERM It is denied.",
@@ -48,8 +48,8 @@ fn no_full_stop_of_a_server_precedes_advice() {
         "ERR bad lua script for redis cluster.",
         "ERR Words that no client knows.",
     ] {
-        let (_code, sentence) = words.split_once(' ').unwrap();
-        for error in errors_after(words) {
+        let (_code, sentence) = error_text.split_once(' ').unwrap();
+        for error in errors_after(error_text) {
             assert!(error.contains(sentence.trim_end_matches('.')), "{error}");
             assert!(!error.contains(sentence), "{error}");
         }

@@ -35,8 +35,11 @@ fn expect(address: &str, kind: Kind, cause: &str, remedy: &str) {
 #[track_caller]
 fn expect_words(error: &NodeError, kind: Kind, cause: &str, remedy: &str) {
     assert_eq!(error.kind(), kind, "{error:?}");
-    let words = error.to_string();
-    assert!(words.starts_with("the server 127.0.0.1:") && words.contains(cause), "{error}");
+    let error_text = error.to_string();
+    assert!(
+        error_text.starts_with("the server 127.0.0.1:") && error_text.contains(cause),
+        "{error}"
+    );
     assert!(error.hint().unwrap().contains(remedy), "{:?}", error.hint());
 }
 

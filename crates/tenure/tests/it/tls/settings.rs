@@ -15,7 +15,7 @@ fn a_setting_that_cannot_work_is_refused() {
     let cert = CERTIFICATE.cert.display();
     let key = CERTIFICATE.key.display();
     let other = AUTHORITY.sign(&["other"]).key;
-    for (address, words) in [
+    for (address, error_text) in [
         (
             "rediss://h?ca=/nowhere.pem".to_owned(),
             "the certificate \"/nowhere.pem\" cannot be read",
@@ -36,7 +36,7 @@ fn a_setting_that_cannot_work_is_refused() {
         ("redis+unix:///s?server_name=h".to_owned(), "`server_name` is a setting of TLS"),
     ] {
         let error = Client::connect(&address).unwrap_err().to_string();
-        assert!(error.contains(words), "{address}: {error}");
+        assert!(error.contains(error_text), "{address}: {error}");
     }
 }
 
@@ -82,13 +82,13 @@ fn a_program_sets_the_configuration() {
 
 #[test]
 fn a_configuration_that_would_have_no_effect_is_refused() {
-    for (address, words) in [
+    for (address, error_text) in [
         ("redis://h", "no address begins with `rediss://`"),
         ("rediss://h?insecure=accept_any_certificate", "`insecure` has no effect with"),
     ] {
         let client = tenure::Client::builder().address(address).tls(trusting(&AUTHORITY)).connect();
         let error = client.unwrap_err().to_string();
-        assert!(error.contains(words), "{address}: {error}");
+        assert!(error.contains(error_text), "{address}: {error}");
     }
 }
 

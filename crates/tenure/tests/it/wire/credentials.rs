@@ -153,7 +153,7 @@ fn with_mode(url: &str, mode: &Arc<AtomicU32>) -> Client {
 #[test]
 fn a_source_that_fails_is_named_and_costs_no_lock() {
     thread::scope(|scope| {
-        for (failing, words) in MODES {
+        for (failing, error_text) in MODES {
             let server = server(ServerKind::Redis70);
             let mode = Arc::new(AtomicU32::new(failing));
             scope.spawn(move || {
@@ -161,7 +161,7 @@ fn a_source_that_fails_is_named_and_costs_no_lock() {
                 let key = unique_key("source");
                 let error = lock(&client, &key).try_acquire().unwrap_err();
                 assert_eq!(node_error(&error).kind(), NodeErrorKind::NoCredentials, "{error}");
-                assert!(error.to_string().contains(words), "{error}");
+                assert!(error.to_string().contains(error_text), "{error}");
                 assert!(!error.to_string().contains("p0"), "{error}");
                 mode.store(0, SeqCst);
                 let guard = client.lock(&key).ttl(RENEWED_TTL).acquire_within(LIMIT).unwrap();

@@ -103,7 +103,8 @@ fn each_oddity_through_each_kind_of_connection() {
 
     let plain = |server: &Server| Source::Port(server.port().unwrap());
     let tls = |server: &Server| Source::Port(server.tls_port().unwrap());
-    let refusing = |commands, words: &str| Source::Proxy(commands, Refusal::Error(words.into()));
+    let refusing =
+        |commands, error_text: &str| Source::Proxy(commands, Refusal::Error(error_text.into()));
     let row = |name, setting, source, expected| Oddity { name, setting, source, expected };
     #[rustfmt::skip]
     let table = [

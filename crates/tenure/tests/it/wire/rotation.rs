@@ -97,8 +97,8 @@ fn a_wrong_new_password_is_reported_to_a_holder() {
             let Err(ExtendError::Unconfirmed(errors)) = guard.extend(LONG) else {
                 panic!("the password is wrong")
             };
-            let words = errors.first().source().map(ToString::to_string).unwrap_or_default();
-            errors.first().kind() == NodeErrorKind::Denied && words.contains("WRONGPASS")
+            let error_text = errors.first().source().map(ToString::to_string).unwrap_or_default();
+            errors.first().kind() == NodeErrorKind::Denied && error_text.contains("WRONGPASS")
         });
     }
 }

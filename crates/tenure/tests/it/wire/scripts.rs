@@ -88,8 +88,8 @@ fn a_script_flush_between_any_two_requests_goes_unnoticed() {
 /// never sends the script.
 #[test]
 fn only_the_first_word_of_noscript_counts() {
-    for words in ["No matching script.", "script not found, Captain", "", "\u{6ca1}\u{6709}"] {
-        let refusal = format!("-NOSCRIPT {words}\r\n");
+    for error_text in ["No matching script.", "script not found, Captain", "", "\u{6ca1}\u{6709}"] {
+        let refusal = format!("-NOSCRIPT {error_text}\r\n");
         let fake = FakeServer::unix(move |_| {
             let refusal = refusal.clone();
             move |command: Vec<Vec<u8>>| answer(&command, &refusal)

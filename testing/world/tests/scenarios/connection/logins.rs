@@ -6,16 +6,16 @@ use tenure_world::{Instead, ProxyKind, Server, Value, World};
 use super::node_error;
 use crate::{LONG, ms, secs};
 
-fn refuse(server: &Server, commands: &'static [&str], words: &'static str) {
+fn refuse(server: &Server, commands: &'static [&str], error_text: &'static str) {
     server.intercept(move |it| {
-        let refusal = Instead::Reply(Value::Error(words.to_owned()));
+        let refusal = Instead::Reply(Value::Error(error_text.to_owned()));
         commands.contains(&it.command.as_str()).then_some(refusal)
     });
 }
 
 #[test]
 fn a_wait_outlasts_an_outage_of_logins_and_keeps_its_level() {
-    for words in [
+    for error_text in [
         "ERR service is not available",
         "ERR IAM Authentication service is not available",
         "ERR Exceeded limit of IAM Authentication requests",
@@ -33,16 +33,23 @@ fn a_wait_outlasts_an_outage_of_logins_and_keeps_its_level() {
         let waiter = alice.start(async move { lock.acquire().await });
         world.advance(ms(100));
 
-        refuse(&server, &["hello", "auth"], words);
+        refuse(&server, &["hello", "auth"], error_text);
         server.kill_clients();
-        assert!(node_error(world.finish(bob.lock("k").try_acquire())).is_retryable(), "{words}");
+        assert!(
+            node_error(world.finish(bob.lock("k").try_acquire())).is_retryable(),
+            "{error_text}"
+        );
         world.advance(secs(1));
         server.intercept(|_| None);
         server.cmd(&["DEL", "k"]);
 
         drop(world.finish(waiter).unwrap());
         for client in [alice, bob] {
-            assert_eq!(world.finish(client.nodes()).unwrap()[0].level, Some(Level::A), "{words}");
+            assert_eq!(
+                world.finish(client.nodes()).unwrap()[0].level,
+                Some(Level::A),
+                "{error_text}"
+            );
         }
     }
 }

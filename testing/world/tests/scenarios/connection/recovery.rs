@@ -10,12 +10,12 @@ const OOM: &str = "OOM command not allowed when used memory > 'maxmemory'.";
 const BUSY: &str = "BUSY Redis is busy running a script.";
 const NOPERM: &str = "NOPERM this user has no permissions";
 
-fn error(words: &str) -> Instead {
-    Instead::Bytes(format!("-{words}\r\n").into())
+fn error(error_text: &str) -> Instead {
+    Instead::Bytes(format!("-{error_text}\r\n").into())
 }
 
-fn refuse(server: &Server, command: &'static str, words: &'static str) {
-    server.intercept(move |it| it.command.starts_with(command).then(|| error(words)));
+fn refuse(server: &Server, command: &'static str, error_text: &'static str) {
+    server.intercept(move |it| it.command.starts_with(command).then(|| error(error_text)));
 }
 
 fn recover(server: &Server) {
@@ -49,20 +49,20 @@ fn keeps_its_turn(world: &World, url: &str, client: &Client) -> bool {
 
 #[test]
 fn a_client_gets_its_turn_again_after_a_refused_subscription() {
-    for (words, pause) in [(OOM, ms(300)), (NOPERM, secs(5))] {
+    for (error_text, pause) in [(OOM, ms(300)), (NOPERM, secs(5))] {
         in_each([Setup::Server, Setup::OldProtocol, Setup::Cluster], |world, at| {
             let server = &at.servers_of("k")[0];
             let alice = world.client("alice", at.url());
             let bob = world.client("bob", at.url());
             let guard = world.finish(bob.lock("k").ttl(LONG).acquire()).unwrap();
-            refuse(server, "subscribe", words);
+            refuse(server, "subscribe", error_text);
             world.finish(alice.lock("k").acquire_within(secs(12))).unwrap_err();
             recover(server);
             world.finish(guard.release()).unwrap();
 
             world.advance(pause);
 
-            assert!(keeps_its_turn(world, at.url(), &alice), "{words}");
+            assert!(keeps_its_turn(world, at.url(), &alice), "{error_text}");
         });
     }
 }
@@ -108,7 +108,7 @@ fn a_waiter_of_a_quorum_subscribes_again_after_a_refusal() {
 
 #[test]
 fn a_key_is_watched_again_after_a_refusal() {
-    for (command, words, pause) in [
+    for (command, error_text, pause) in [
         ("client", NOPERM, secs(6)),
         ("client", BUSY, ms(500)),
         ("getrange", NOPERM, secs(6)),
@@ -119,7 +119,7 @@ fn a_key_is_watched_again_after_a_refusal() {
         let server = world.server();
         let alice = world.client("alice", &server.url());
         world.finish(alice.lock("k").inspect()).unwrap();
-        refuse(&server, command, words);
+        refuse(&server, command, error_text);
         server.kill_clients();
         world.advance(ms(100));
         let guard = world.finish(alice.lock("k").ttl(secs(600)).acquire()).unwrap();
@@ -129,7 +129,7 @@ fn a_key_is_watched_again_after_a_refusal() {
 
         server.cmd(&["DEL", "k"]);
 
-        world.within(ms(20), &format!("{command}: {words}"), || guard.ensure_held().is_err());
+        world.within(ms(20), &format!("{command}: {error_text}"), || guard.ensure_held().is_err());
     }
 }
 
@@ -235,7 +235,9 @@ fn a_holder_learns_of_an_empty_restart_within_half_a_second() {
 
 #[test]
 fn a_holder_reconnects_at_a_limited_rate_and_an_idle_client_does_not() {
-    for (words, rate) in [("ERR max number of clients reached", 60..100), ("WRONGPASS no", 3..6)] {
+    for (error_text, rate) in
+        [("ERR max number of clients reached", 60..100), ("WRONGPASS no", 3..6)]
+    {
         let world = World::new();
         let server = world.server();
         let holder = world.client("holder", &server.url());
@@ -243,12 +245,12 @@ fn a_holder_reconnects_at_a_limited_rate_and_an_idle_client_does_not() {
         let _guard = world.finish(holder.lock("k").ttl(secs(600)).acquire()).unwrap();
         world.finish(idle.lock("other").run(async |_| ())).unwrap();
 
-        refuse(&server, "hello", words);
+        refuse(&server, "hello", error_text);
         server.kill_clients();
         world.advance(secs(19));
 
         let connects = holder.route_to(&server).connects();
-        assert!(rate.contains(&connects), "{words}: {connects}");
+        assert!(rate.contains(&connects), "{error_text}: {connects}");
         assert_eq!(idle.route_to(&server).connects(), 1);
     }
 }

@@ -40,8 +40,8 @@ fn a_permission_revoked_while_held_is_reported_with_the_loss() {
         assert!(failure.is_refusal(), "{failure}");
         assert_eq!(failure.errors.first().kind(), NodeErrorKind::NoPermission, "{failure}");
         assert!(failure.failing_for >= TTL / 2, "{failure}");
-        let words = failure.to_string();
-        assert!(words.contains("script") || words.contains(commands[0]), "{words}");
+        let error_text = failure.to_string();
+        assert!(error_text.contains("script") || error_text.contains(commands[0]), "{error_text}");
     }
 }
 

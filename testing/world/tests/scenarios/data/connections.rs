@@ -136,7 +136,7 @@ fn a_commit_whose_reply_is_dropped_does_not_get_the_refusal_of_the_next() {
     let server = world.server();
     let (alice, guard) = holder(&world, &server.url(), secs(5));
     let other = hold(&world, &alice.lock("{k}2"));
-    let full = Instead::Reply(Value::Error(Trouble::OutOfMemory.words().into()));
+    let full = Instead::Reply(Value::Error(Trouble::OutOfMemory.error_text().into()));
     server.intercept(move |command| command.mentions("too much").then(|| full.clone()));
     replace_replies(&server, 1, Instead::Nothing);
 

@@ -63,9 +63,9 @@ fn replace_replies(server: &Server, mut count: usize, instead: Instead) {
 }
 
 #[track_caller]
-fn assert_unavailable<T: Debug>(result: Result<T, GuardError>, words: &str) {
+fn assert_unavailable<T: Debug>(result: Result<T, GuardError>, error_text: &str) {
     let error = result.unwrap_err();
     assert!(matches!(error, GuardError::Unavailable { .. }), "{error}");
-    assert!(error.to_string().contains(words), "{error}");
+    assert!(error.to_string().contains(error_text), "{error}");
     assert!(!error.to_string().contains("READONLY"), "{error}");
 }

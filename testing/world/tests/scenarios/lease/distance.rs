@@ -25,15 +25,15 @@ fn silent_lock(world: &World, at: &Deployment) -> Lock {
 }
 
 /// The error with its cause.
-fn words(error: &NodeError) -> String {
+fn error_text(error: &NodeError) -> String {
     format!("{error}: {}", error.source().map(ToString::to_string).unwrap_or_default())
 }
 
 #[track_caller]
 fn assert_says(error: &NodeError, kind: NodeErrorKind, parts: &[&str]) {
-    let words = words(error);
-    assert_eq!(error.kind(), kind, "{words}");
-    assert!(parts.iter().all(|part| words.contains(part)), "{words}");
+    let error_text = error_text(error);
+    assert_eq!(error.kind(), kind, "{error_text}");
+    assert!(parts.iter().all(|part| error_text.contains(part)), "{error_text}");
 }
 
 /// The round trip is longer than the limit that follows from the TTL alone: a quarter of it, or a
@@ -121,9 +121,12 @@ fn a_time_limit_that_no_setting_raises_comes_without_advice() {
         for lock in [by_ttl, by_setting] {
             let error = node_error(world.finish(lock.try_acquire()));
 
-            let words = words(&error);
-            assert_eq!(error.kind(), NodeErrorKind::TimedOut, "{words}");
-            assert!(!words.contains("longer") && !words.contains("within 60s"), "{words}");
+            let error_text = error_text(&error);
+            assert_eq!(error.kind(), NodeErrorKind::TimedOut, "{error_text}");
+            assert!(
+                !error_text.contains("longer") && !error_text.contains("within 60s"),
+                "{error_text}"
+            );
         }
     });
 }

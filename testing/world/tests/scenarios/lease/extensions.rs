@@ -106,8 +106,8 @@ fn an_extension_beyond_the_max_ttl_is_refused() {
         matches!(refused, ExtendError::Config { error: ConfigError::Setting { .. }, .. }),
         "{refused:?}"
     );
-    let words = refused.to_string();
-    assert!(words.contains("41s") && words.contains("max_ttl"), "{words}");
+    let error_text = refused.to_string();
+    assert!(error_text.contains("41s") && error_text.contains("max_ttl"), "{error_text}");
     assert_eq!(guard.valid_for(), before);
     world.finish(guard.extend(secs(40))).unwrap();
     assert!(guard.valid_for().unwrap() > secs(39));

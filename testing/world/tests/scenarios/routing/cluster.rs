@@ -89,7 +89,7 @@ fn a_client_with_one_address_asks_until_it_has_the_map() {
     let mut refusals = 0..2;
     node.intercept(move |command| {
         let is_refused = command.command == "cluster|slots" && refusals.next().is_some();
-        is_refused.then(|| Instead::Reply(Value::Error(Trouble::Busy.words().to_owned())))
+        is_refused.then(|| Instead::Reply(Value::Error(Trouble::Busy.error_text().to_owned())))
     });
     let alice = world.client("alice", &node.url());
     let _guard = hold(&world, &alice, "k", LONG);

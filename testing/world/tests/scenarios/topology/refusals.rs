@@ -20,12 +20,12 @@ fn a_refused_attempt_leaves_no_key_at_a_writable_replica() {
 }
 
 /// The server carries out the next acquisition, and the client gets this error for it.
-fn misreport_next_grant(server: &Server, words: &'static str) {
+fn misreport_next_grant(server: &Server, error_text: &'static str) {
     let mut is_done = false;
     server.corrupt_replies(move |received, mut reply| {
         if received.runs("acquire") && !is_done {
             is_done = true;
-            reply = format!("-{words}\r\n").into_bytes();
+            reply = format!("-{error_text}\r\n").into_bytes();
         }
         vec![(ms(0), Instead::Bytes(reply))]
     });
@@ -33,22 +33,22 @@ fn misreport_next_grant(server: &Server, words: &'static str) {
 
 #[test]
 fn an_attempt_that_ends_with_an_unknown_error_is_undone() {
-    for words in ["ERR Invalid argument", "QUOTA exceeded", "ERR ACL failure in script: no"] {
+    for error_text in ["ERR Invalid argument", "QUOTA exceeded", "ERR ACL failure in script: no"] {
         let world = World::new();
         let server = world.server();
         let alice = world.client("alice", &server.url());
-        misreport_next_grant(&server, words);
+        misreport_next_grant(&server, error_text);
 
         let error = world.finish(alice.lock("k").ttl(LONG).try_acquire()).unwrap_err();
 
-        assert!(error.to_string().contains(words), "{error}");
+        assert!(error.to_string().contains(error_text), "{error}");
         world.within(secs(1), "the attempt is undone", || !server.exists("k"));
     }
 }
 
 #[test]
 fn a_wait_outlasts_the_passing_errors_of_scripts_and_proxies() {
-    for words in [
+    for error_text in [
         "ERR unknown",
         "ERR Operation timed out",
         "ERR Network is unreachable",
@@ -59,11 +59,11 @@ fn a_wait_outlasts_the_passing_errors_of_scripts_and_proxies() {
         let world = World::new();
         let server = world.server();
         let alice = world.client("alice", &server.url());
-        misreport_next_grant(&server, words);
+        misreport_next_grant(&server, error_text);
 
         let acquired = world.finish(alice.lock("k").ttl(LONG).acquire_within(secs(9)));
 
-        assert!(acquired.is_ok(), "{words}: {acquired:?}");
+        assert!(acquired.is_ok(), "{error_text}: {acquired:?}");
     }
 }
 

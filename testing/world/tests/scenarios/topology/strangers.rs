@@ -189,7 +189,7 @@ fn a_stranger_is_not_followed_while_the_known_sentinels_are_reconnected() {
 /// It may be a stranger, so it gets no script either.
 #[test]
 fn a_node_that_hangs_or_is_busy_when_asked_for_its_map_is_not_used() {
-    let busy = Instead::Reply(Value::Error(Trouble::Busy.words().to_owned()));
+    let busy = Instead::Reply(Value::Error(Trouble::Busy.error_text().to_owned()));
     for instead in [Instead::Nothing, busy] {
         let world = World::new();
         let cluster = world.cluster(3, 0);
@@ -208,7 +208,7 @@ fn a_seed_without_a_cluster_is_a_wrong_address_unless_its_error_may_pass() {
     for trouble in [None, Some(Trouble::Busy)] {
         let world = World::new();
         let server = world.server();
-        let refusal = trouble.map(|it| Instead::Reply(Value::Error(it.words().to_owned())));
+        let refusal = trouble.map(|it| Instead::Reply(Value::Error(it.error_text().to_owned())));
         server.intercept(move |it| (it.command == "cluster|slots").then(|| refusal.clone())?);
         let alice = world.client("alice", &Cluster::url_of(&[server]));
 

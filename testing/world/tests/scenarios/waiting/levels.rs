@@ -48,8 +48,8 @@ fn all_waiters_are_served_and_in_their_order_where_they_are_notified() {
     }
 }
 
-fn refusal(words: &str) -> Instead {
-    Instead::Reply(Value::Error(words.to_owned()))
+fn refusal(error_text: &str) -> Instead {
+    Instead::Reply(Value::Error(error_text.to_owned()))
 }
 
 fn unknown(command: &Received) -> Instead {

@@ -152,8 +152,8 @@ fn a_replica_answers_no_poll() {
             node.reset();
             put(&mut node, &before);
             assert!(node.cmd(&["REPLICAOF", "127.0.0.1", "1"]).is_ok());
-            let words = node.ask(&poll()).unwrap_err();
-            assert!(words.contains("READONLY"), "{kind}: {words}");
+            let error_text = node.ask(&poll()).unwrap_err();
+            assert!(error_text.contains("READONLY"), "{kind}: {error_text}");
         }
     }
 }

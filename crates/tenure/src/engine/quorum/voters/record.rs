@@ -195,16 +195,16 @@ impl VoterRecord {
     ) -> Option<NodeError> {
         let ahead = last.filter(|last| tenure_core::is_far_ahead(*last, None, wall_us));
         let was_ahead = std::mem::replace(&mut self.logged.number_ahead, ahead.is_some());
-        let words =
+        let error_text =
             format!("its last fencing token is {}, but its clock shows {wall_us} \u{b5}s", ahead?);
         if !was_ahead {
-            self.log(NodeWarning::NumberAhead, &words);
+            self.log(NodeWarning::NumberAhead, &error_text);
         }
-        Some(NodeError::new(&self.name, NodeErrorKind::NumberAhead).with_source(words))
+        Some(NodeError::new(&self.name, NodeErrorKind::NumberAhead).with_source(error_text))
     }
 
-    fn log(&self, warning: NodeWarning, words: &str) {
-        event::node_warning(&self.name, warning, words);
+    fn log(&self, warning: NodeWarning, error_text: &str) {
+        event::node_warning(&self.name, warning, error_text);
     }
 
     /// An error of this node. The request may still be executed, so it must be undone.

@@ -59,14 +59,14 @@ fn closed(cause: MarkerCause) -> Eligibility {
 #[test]
 fn the_error_says_why_and_until_when() {
     let longest = Ttl::new(Duration::from_secs(30)).unwrap();
-    for (cause, words, hint) in [
+    for (cause, error_text, hint) in [
         (MarkerCause::New, "it is new, or its data", "`tenure init`,"),
         (MarkerCause::Changed, "it has another identity", "`tenure init --reopen`,"),
     ] {
         let (_, mut records) = nodes(1, false);
         let error = records[0].marked(longest, closed(cause)).unwrap_err();
         let why = std::error::Error::source(&error).unwrap().to_string();
-        assert!(why.starts_with(words) && why.contains(hint), "{why}");
+        assert!(why.starts_with(error_text) && why.contains(hint), "{why}");
         assert!(why.contains("; it will grant locks in 24.3 s, or"), "{why}");
         // The marker shows no restart, and `?durable=yes` opens no server that is closed.
         assert!(!why.contains("restart") && !why.contains("durable"), "{why}");

@@ -70,9 +70,9 @@ pub(crate) enum DataReply {
     Rejected(String),
     /// The reply to a read exceeds its limit.
     TooLarge,
-    /// An error of the server or of a proxy. Its words have no password.
+    /// An error of the server or of a proxy. Its text has no password.
     Failed {
-        words: String,
+        error_text: String,
         error: NodeError,
     },
     /// No server has the request. The error may be that of a login, whose own outcome is irrelevant.
@@ -148,9 +148,12 @@ pub(super) fn read_reply(
     incoming: Incoming,
 ) -> Result<DataReply, NodeError> {
     let reply = match incoming {
-        Incoming::Error(words) => {
-            let error = server.refusal(&words);
-            return Ok(DataReply::Failed { words: server.address.blot_out(&words), error });
+        Incoming::Error(error_text) => {
+            let error = server.refusal(&error_text);
+            return Ok(DataReply::Failed {
+                error_text: server.address.blot_out(&error_text),
+                error,
+            });
         }
         Incoming::Reply(answer) => read_answer(id, answer),
         _ => None,
@@ -195,7 +198,9 @@ fn read_fields(id: &[u8], fields: Vec<Answer>) -> Option<DataReply> {
     }
     match (kind.as_slice(), fields.next()) {
         (b"ok", Some(value)) => Some(DataReply::Value(value)),
-        (b"error", Some(Answer::Bytes(words))) => Some(DataReply::Rejected(resp::lossy(&words))),
+        (b"error", Some(Answer::Bytes(error_text))) => {
+            Some(DataReply::Rejected(resp::lossy(&error_text)))
+        }
         (b"large", None) => Some(DataReply::TooLarge),
         _ => None,
     }

@@ -229,11 +229,11 @@ async fn read_primary(inquiry: &mut Inquiry, name: &[u8]) -> Result<PrimaryRepor
     let address = inquiry.ask(&[b"SENTINEL", b"GET-MASTER-ADDR-BY-NAME", name]).await?;
     let error = |kind| NodeError::new(inquiry.name(), kind);
     if address == Answer::Other {
-        let words = format!(
+        let error_text = format!(
             "it knows no master_name {}; `redis-cli SENTINEL MASTERS` lists its names",
             Shown::quoted(name)
         );
-        let error = error(NodeErrorKind::WrongAddress).with_source(words);
+        let error = error(NodeErrorKind::WrongAddress).with_source(error_text);
         return Err(error.described_as("is a sentinel for other primaries"));
     }
     let master = master?;

@@ -88,7 +88,9 @@ impl OpenLink<'_> {
         self.session.batches.record_answered(&requests);
         let batch = Batch::new(requests.iter().map(|request| &request.op));
         let replies = match (incoming, batch) {
-            (Incoming::Error(words), _) => return self.handle_refused_batch(requests, &words),
+            (Incoming::Error(error_text), _) => {
+                return self.handle_refused_batch(requests, &error_text);
+            }
             (Incoming::Reply(answer), Some(batch)) => {
                 batch.read(id, answer).map_err(|misread| self.protocol_error(misread))
             }
@@ -108,8 +110,8 @@ impl OpenLink<'_> {
         for (request, reply) in requests.into_iter().zip(replies) {
             match reply {
                 Ok(reply) => self.deliver(request, reply),
-                Err(words) => {
-                    let handled = self.handle_refusal(request, &words);
+                Err(error_text) => {
+                    let handled = self.handle_refusal(request, &error_text);
                     result = result.and(handled);
                 }
             }
@@ -122,19 +124,19 @@ impl OpenLink<'_> {
     fn handle_refused_batch(
         &mut self,
         requests: Vec<Request>,
-        words: &str,
+        error_text: &str,
     ) -> Result<(), NodeError> {
-        let error = self.link.server.refusal(words);
-        if fault::is_noscript(words) {
+        let error = self.link.server.refusal(error_text);
+        if fault::is_noscript(error_text) {
             self.session.scripts.forget();
         } else if !batch::may_concern_some(&error) {
             return self.fail_or_resend(requests, error);
-        } else if fault::is_cross_slot(words) {
+        } else if fault::is_cross_slot(error_text) {
             self.link.emit(LinkEvent::ShardsFound);
         } else if matches!(error.kind(), NodeErrorKind::UnknownCommand | NodeErrorKind::Refused) {
             self.link.facts.refuse_batches(self.now);
         }
-        let may_have_run = !fault::is_noscript(words) && error.may_be_applied();
+        let may_have_run = !fault::is_noscript(error_text) && error.may_be_applied();
         for mut request in requests.into_iter().rev() {
             if self.is_still_wanted(&request) {
                 request.route.is_alone = true;

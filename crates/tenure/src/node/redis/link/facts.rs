@@ -175,8 +175,8 @@ impl ServerFacts {
     pub(super) fn set_eviction_policy(&mut self, node: &str, policy: Option<String>) {
         let before = mem::replace(&mut self.eviction_policy, policy.clone());
         if let Some(policy) = policy.filter(|policy| before.as_ref() != Some(policy)) {
-            let words = format!("its maxmemory-policy is {policy}; set it to noeviction");
-            event::node_warning(node, NodeWarning::Evicts, &words);
+            let error_text = format!("its maxmemory-policy is {policy}; set it to noeviction");
+            event::node_warning(node, NodeWarning::Evicts, &error_text);
         }
     }
 
@@ -234,14 +234,14 @@ impl ServerFacts {
         !matches!(self.refused_form, Some((Form::Text, _)))
     }
 
-    pub(super) fn refuse_form(&mut self, now: Timestamp, form: Form, words: String) {
+    pub(super) fn refuse_form(&mut self, now: Timestamp, form: Form, error_text: String) {
         self.record_refusal(now);
-        self.refused_form = Some((form, words));
+        self.refused_form = Some((form, error_text));
     }
 
     /// If the other form was refused, returns that error, and lets the next request try it again.
     pub(super) fn take_refusal_of_other(&mut self, form: Form) -> Option<String> {
-        self.refused_form.take_if(|(refused, _)| *refused != form).map(|(_, words)| words)
+        self.refused_form.take_if(|(refused, _)| *refused != form).map(|(_, error_text)| error_text)
     }
 
     pub(super) fn opening(&self) -> Opening {

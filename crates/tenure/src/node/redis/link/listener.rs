@@ -153,8 +153,8 @@ impl OpenLink<'_> {
             Incoming::Reply(Answer::Array(fields)) => fields,
             // The reply to a new login. If it is refused, the connection keeps the last one.
             _ if mem::take(&mut listener.logs_in) => return ControlFlow::Continue(()),
-            Incoming::Error(words) => {
-                self.link.facts.record_error(self.now, &self.link.server.refusal(&words));
+            Incoming::Error(error_text) => {
+                self.link.facts.record_error(self.now, &self.link.server.refusal(&error_text));
                 return ControlFlow::Break(());
             }
             _ => return ControlFlow::Break(()),

@@ -90,7 +90,8 @@ pub(super) enum LinkCommand {
     KeepChannels(BTreeSet<Channel>),
     /// Try the features that were not used yet, with a key that the user may access.
     Probe(Option<LockKey>),
-    /// The server has refused `EVALSHA` on a connection for data, at this time and with these words.
+    /// The server has refused `EVALSHA` on a connection for data, at this time and with this error
+    /// text.
     AvoidSha1(Timestamp, String),
     /// Fail the unsent requests, except those that the next connection can still serve.
     FailUnsent(NodeError),
@@ -203,7 +204,9 @@ impl Link {
                 }
             }
             LinkCommand::Probe(key) => state.probe = Some(key),
-            LinkCommand::AvoidSha1(now, words) => state.facts.refuse_form(now, Form::Sha1, words),
+            LinkCommand::AvoidSha1(now, error_text) => {
+                state.facts.refuse_form(now, Form::Sha1, error_text);
+            }
             LinkCommand::FailUnsent(error) => {
                 for request in mem::take(&mut state.queue) {
                     if request.outlasts(&error) {
@@ -765,8 +768,8 @@ impl<'a> OpenLink<'a> {
                 self.handle_role(&incoming);
             }
             Expected::Login => {
-                if let Incoming::Error(words) = incoming {
-                    self.session.refused_login = Some(self.link.server.refusal(&words));
+                if let Incoming::Error(error_text) = incoming {
+                    self.session.refused_login = Some(self.link.server.refusal(&error_text));
                 }
             }
             Expected::PubSub(command) => return self.handle_pubsub_reply(command, &incoming),

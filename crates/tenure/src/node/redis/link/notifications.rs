@@ -254,11 +254,12 @@ impl OpenLink<'_> {
         command: PubSubCommand,
         incoming: &Incoming,
     ) -> Result<(), NodeError> {
-        let is_of_slot = matches!(incoming, Incoming::Error(words) if fault::is_of_slot(words));
-        if let Incoming::Error(words) = incoming
+        let is_of_slot =
+            matches!(incoming, Incoming::Error(error_text) if fault::is_of_slot(error_text));
+        if let Incoming::Error(error_text) = incoming
             && !is_of_slot
         {
-            self.link.facts.record_error(self.now, &self.link.server.refusal(words));
+            self.link.facts.record_error(self.now, &self.link.server.refusal(error_text));
         }
         match command {
             PubSubCommand::Subscribed(channel) => {

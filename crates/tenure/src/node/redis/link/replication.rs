@@ -122,7 +122,7 @@ impl OpenLink<'_> {
         let server = &self.link.server;
         let is_replica = match incoming {
             Incoming::Map(fields) => Hello::read(fields).is_replica,
-            Incoming::Error(words) => fault::is_of_replica(&server.refusal(words)),
+            Incoming::Error(error_text) => fault::is_of_replica(&server.refusal(error_text)),
             _ => false,
         };
         let replication = &mut self.session.replication;
@@ -204,11 +204,11 @@ fn read(answer: &Incoming, server: &Server) -> Result<(), NodeError> {
     match answer {
         Incoming::Reply(Answer::Int(count)) if *count >= i64::from(needed) => Ok(()),
         Incoming::Reply(Answer::Int(count)) => {
-            let words = format!("{count} of the {needed} that its address asks for");
-            Err(server.error(NodeErrorKind::NotAcknowledged).with_source(words))
+            let error_text = format!("{count} of the {needed} that its address asks for");
+            Err(server.error(NodeErrorKind::NotAcknowledged).with_source(error_text))
         }
-        Incoming::Error(words) => {
-            let error = server.refusal(words);
+        Incoming::Error(error_text) => {
+            let error = server.refusal(error_text);
             Err(if error.is_retryable() { error } else { error.reworded(Some(REFUSES), ADVICE) })
         }
         _ => Err(server.error(NodeErrorKind::Protocol)),

@@ -155,7 +155,9 @@ impl OpenLink<'_> {
         incoming: Incoming,
     ) -> Result<(), NodeError> {
         let read = match incoming {
-            Incoming::Error(words) => return self.handle_script_error(request, form, words),
+            Incoming::Error(error_text) => {
+                return self.handle_script_error(request, form, error_text);
+            }
             Incoming::Reply(answer) => script::read(&request.op, request.id, answer)
                 .map_err(|misread| self.protocol_error(misread)),
             Incoming::Map(_) | Incoming::Push(_) => Err(self.protocol_error(NO_SCRIPT_REPLY)),
@@ -176,9 +178,9 @@ impl OpenLink<'_> {
         &mut self,
         request: Request,
         form: Form,
-        words: String,
+        error_text: String,
     ) -> Result<(), NodeError> {
-        if form == Form::Sha1 && fault::is_noscript(&words) {
+        if form == Form::Sha1 && fault::is_noscript(&error_text) {
             match self.link.facts.take_refusal_of_other(form) {
                 None => self.send_again(request),
                 // Neither form works, so report the earlier refusal.
@@ -187,31 +189,31 @@ impl OpenLink<'_> {
             return Ok(());
         }
         // A service checked the script before it ran, so nothing was applied.
-        if self.refuses_messages(&request, &words) && self.link.facts.lose_messages() {
+        if self.refuses_messages(&request, &error_text) && self.link.facts.lose_messages() {
             self.give_up_notifications();
             self.send_again(request);
             return Ok(());
         }
         // If the other form was refused too, the op fails, and the next one starts over.
-        if fault::refuses(&words, form.command())
+        if fault::refuses(&error_text, form.command())
             && self.link.facts.take_refusal_of_other(form).is_none()
         {
-            self.link.facts.refuse_form(self.now, form, words);
+            self.link.facts.refuse_form(self.now, form, error_text);
             self.send_again(request);
             return Ok(());
         }
-        self.handle_refusal(request, &words)
+        self.handle_refusal(request, &error_text)
     }
 
     /// Handles an error that another form of the script would not avoid.
     pub(super) fn handle_refusal(
         &mut self,
         request: Request,
-        words: &str,
+        error_text: &str,
     ) -> Result<(), NodeError> {
         let server = &self.link.server;
-        let mut error = server.refusal(words);
-        if let Some(redirection) = Redirection::read(words, server.address.host()) {
+        let mut error = server.refusal(error_text);
+        if let Some(redirection) = Redirection::read(error_text, server.address.host()) {
             let is_outdated = self.is_outdated_by(&redirection);
             self.link.emit(LinkEvent::Redirected(request, redirection, error.clone()));
             return if is_outdated { Err(error.remedied_by(Remedy::Reconnect)) } else { Ok(()) };
@@ -220,7 +222,7 @@ impl OpenLink<'_> {
             // Check the permissions again, or this server may vote for leases that it cannot renew.
             self.session.scripts.check_again();
         }
-        if fault::is_cross_slot(words) {
+        if fault::is_cross_slot(error_text) {
             if request.lacks_slot() {
                 error = server.error(NodeErrorKind::KeyWithoutSlot);
             }
@@ -313,7 +315,7 @@ impl OpenLink<'_> {
     }
 
     /// Whether this error says that the request's script must not send messages.
-    fn refuses_messages(&self, request: &Request, words: &str) -> bool {
+    fn refuses_messages(&self, request: &Request, error_text: &str) -> bool {
         let (key, token) = match request.op.unchecked() {
             Op::Acquire { key, token, .. }
             | Op::Release { key, token, .. }
@@ -324,7 +326,7 @@ impl OpenLink<'_> {
         let login = self.link.server.address.credentials();
         let user = login.as_ref().and_then(|login| login.user.as_ref());
         let user = user.map_or("", |user| user.expose());
-        fault::refuses_messages(words, &[token.as_bytes(), key.as_bytes(), user.as_bytes()])
+        fault::refuses_messages(error_text, &[token.as_bytes(), key.as_bytes(), user.as_bytes()])
     }
 
     /// Queues an op again whose script the server did not run, and sends that script as text.
@@ -349,10 +351,10 @@ impl OpenLink<'_> {
         let Some(Expected::Op { mut request, form, .. }) = self.session.in_flight.pop() else {
             return Ok(());
         };
-        let Incoming::Error(words) = &incoming else {
+        let Incoming::Error(error_text) = &incoming else {
             return self.handle_op_reply(request, form, incoming);
         };
-        request.route.may_have_run |= self.link.server.refusal(words).may_be_applied();
+        request.route.may_have_run |= self.link.server.refusal(error_text).may_be_applied();
         self.send_again(request);
         Ok(())
     }

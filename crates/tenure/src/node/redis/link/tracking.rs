@@ -220,12 +220,12 @@ impl OpenLink<'_> {
         incoming: Incoming,
     ) -> Result<(), NodeError> {
         let is_ok = matches!(&incoming, Incoming::Reply(Answer::Bytes(word)) if word == b"OK");
-        if let Incoming::Error(words) = &incoming
-            && !fault::is_of_slot(words)
+        if let Incoming::Error(error_text) = &incoming
+            && !fault::is_of_slot(error_text)
             && !matches!(command, TrackingCommand::Test { .. })
         {
             self.session.tracking.is_incomplete = true;
-            self.link.facts.record_error(self.now, &self.link.server.refusal(words));
+            self.link.facts.record_error(self.now, &self.link.server.refusal(error_text));
         }
         match (command, incoming) {
             (TrackingCommand::Test { is_last }, reply) => self.handle_test_reply(is_last, &reply),
@@ -233,13 +233,15 @@ impl OpenLink<'_> {
                 self.session.tracking.is_half_accepted = false;
                 self.give_up_tracking();
             }
-            (TrackingCommand::Read(key), Incoming::Error(words)) if fault::is_of_slot(&words) => {
+            (TrackingCommand::Read(key), Incoming::Error(error_text))
+                if fault::is_of_slot(&error_text) =>
+            {
                 self.link.emit(LinkEvent::TopologyInDoubt);
                 self.link.notify(Notice::KeyMoving(key));
                 let server = &self.link.server;
-                let redirection = Redirection::read(&words, server.address.host());
+                let redirection = Redirection::read(&error_text, server.address.host());
                 if redirection.is_some_and(|it| self.is_outdated_by(&it)) {
-                    return Err(server.refusal(&words).remedied_by(Remedy::Reconnect));
+                    return Err(server.refusal(&error_text).remedied_by(Remedy::Reconnect));
                 }
             }
             (_, Incoming::Error(_)) => {}

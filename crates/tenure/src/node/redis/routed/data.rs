@@ -39,10 +39,10 @@ impl RedisNode {
             answer => answer,
         };
         match &answer {
-            Ok(DataReply::Failed { words, error }) => {
+            Ok(DataReply::Failed { error_text, error }) => {
                 let mut is_outdated = error.remedy().ends_connection();
                 let address = &link.server.address;
-                let redirection = Redirection::read(words, address.host());
+                let redirection = Redirection::read(error_text, address.host());
                 if let Some(Redirection::Moved(slot, owner)) = redirection {
                     // The server's name may lead to its successor by now.
                     is_outdated = address.is_at(&owner);
@@ -52,7 +52,7 @@ impl RedisNode {
                 if is_outdated {
                     link.data.replace_connections();
                 }
-                if fault::is_of_slot(words) || fault::is_of_replica(error) {
+                if fault::is_of_slot(error_text) || fault::is_of_replica(error) {
                     self.refresh_topology();
                 }
             }
@@ -70,12 +70,14 @@ async fn send(link: &LinkHandle, attempt: DataAttempt) -> Result<DataReply, Node
         link.data.replace_connections();
     }
     if link.read(|link| link.facts().refused_form()) != Some(Form::Sha1) {
-        let words = match link.data.send(attempt.clone(), Form::Sha1).await {
-            Ok(DataReply::Failed { words, .. }) if fault::lacks_script(&words) => words,
+        let error_text = match link.data.send(attempt.clone(), Form::Sha1).await {
+            Ok(DataReply::Failed { error_text, .. }) if fault::lacks_script(&error_text) => {
+                error_text
+            }
             answer => return answer,
         };
-        if fault::refuses(&words, "evalsha") {
-            link.command(LinkCommand::AvoidSha1(clock::now(), words));
+        if fault::refuses(&error_text, "evalsha") {
+            link.command(LinkCommand::AvoidSha1(clock::now(), error_text));
         }
     }
     link.data.send(attempt, Form::Text).await

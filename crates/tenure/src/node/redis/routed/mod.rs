@@ -360,8 +360,8 @@ impl Node for RedisNode {
             && self.links.all().iter().all(|it| it.read(link::Link::is_drained))
     }
 
-    fn refusal(&self, words: &str) -> NodeError {
-        super::fault::of_reply(&self.name, &self.address, words)
+    fn refusal(&self, error_text: &str) -> NodeError {
+        super::fault::of_reply(&self.name, &self.address, error_text)
     }
 }
 

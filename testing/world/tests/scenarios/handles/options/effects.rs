@@ -60,12 +60,12 @@ pub(super) fn keys_stay_for_5_s(stage: &Stage) -> Seen {
 }
 
 /// Whether one attempt fails with these words if each reply takes 200 ms.
-pub(super) fn rejects_a_slow_grant(stage: &Stage, words: &str) -> Seen {
+pub(super) fn rejects_a_slow_grant(stage: &Stage, error_text: &str) -> Seen {
     stage.alice.route_to(stage.first_server()).delay_replies(ms(200));
 
     match stage.world.finish(stage.acquire(stage.options.clone().max_wait(Duration::ZERO))) {
         Ok(_) => Ok(false),
-        Err(AcquireError::NoQuorum(none)) if none.to_string().contains(words) => Ok(true),
+        Err(AcquireError::NoQuorum(none)) if none.to_string().contains(error_text) => Ok(true),
         Err(error) => Err(error),
     }
 }

@@ -312,7 +312,7 @@ impl Item {
     fn incoming(self) -> Option<Incoming> {
         Some(match self {
             Self::Value(value) => Incoming::Reply(value),
-            Self::Error(words) => Incoming::Error(words),
+            Self::Error(error_text) => Incoming::Error(error_text),
             Self::Push(fields) => Incoming::Push(fields),
             Self::Map(fields) => Incoming::Map(named(fields)),
             Self::Attribute => return None,
