@@ -1,8 +1,8 @@
 //! Every request to a node.
 
 use crate::{
-    Entry, FencingToken, JobRecord, LockKey, MarkerCheck, Place, Policy, RecordName, Retention,
-    Timeouts, Token, Ttl,
+    Entry, FencingToken, JobRecord, LockKey, MarkerCheck, Policy, RecordName, Retention, Timeouts,
+    Token, Ttl, WaiterInfo,
 };
 
 /// One atomic step on one node: a script on a server, or a transaction in a store.
@@ -32,7 +32,7 @@ pub enum Op {
         /// answers with [`Reply::Voted`](crate::Reply::Voted).
         proposal: Option<FencingToken>,
         /// How the caller waits, if it does.
-        place: Option<Place>,
+        waiter_info: Option<WaiterInfo>,
     },
     /// Raise the node's last fencing token to this one if this token holds the lock, so that nodes
     /// which numbered an attempt differently agree. Creates no lock, and does not change its TTL.

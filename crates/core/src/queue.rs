@@ -158,7 +158,7 @@ impl Entry {
 /// What a waiter sends along with its acquisition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_structs, reason = "all that the protocol asks of a waiter")]
-pub struct Place {
+pub struct WaiterInfo {
     /// Its entry in the queue.
     pub entry: Entry,
     /// Its ticket, if it has one. A waiter that was removed from the queue returns to its place
@@ -174,7 +174,7 @@ pub struct Place {
     pub suspect: Option<Channel>,
 }
 
-impl Place {
+impl WaiterInfo {
     /// The lead that a node gets: at least a microsecond, and no more than Lua subtracts exactly.
     pub(crate) fn lead_us(&self) -> Option<u64> {
         if self.ticket.is_some() {

@@ -22,8 +22,8 @@
 use std::collections::BTreeSet;
 
 use tenure_core::{
-    Channel, Entry, HolderLabel, LockKey, NodeTime, Notification, Op, OtherLibraries, Place,
-    Policy, RenewRequest, Reply, Row, Share, Stored, StoredValue, Ticket, Token, Ttl, wire,
+    Channel, Entry, HolderLabel, LockKey, NodeTime, Notification, Op, OtherLibraries, Policy,
+    RenewRequest, Reply, Row, Share, Stored, StoredValue, Ticket, Token, Ttl, WaiterInfo, wire,
 };
 
 use crate::{
@@ -181,10 +181,11 @@ impl HeadsModel<'_> {
             state.arrivals.push(who);
         }
         let ticket = state.waiters[who].ticket.and_then(Ticket::new);
-        let place = Place { entry: entry(who), ticket, lead: None, previous: None, suspect: None };
+        let waiter_info =
+            WaiterInfo { entry: entry(who), ticket, lead: None, previous: None, suspect: None };
         let before = members(state.row.queue.as_ref()).clone();
         state.waiters[who].due = None;
-        match self.apply(state, &acquire(self.token(who), Some(place))) {
+        match self.apply(state, &acquire(self.token(who), Some(waiter_info))) {
             Reply::Queued { ticket, .. } => state.waiters[who].ticket = Some(ticket.get()),
             Reply::Shared { .. } => state.waiters[who].is_holding = true,
             other => unreachable!("{other:?} beside a group"),
@@ -327,8 +328,15 @@ const fn is_grant(notification: &Notification) -> bool {
     matches!(notification, Notification::Grant { .. })
 }
 
-fn acquire(token: Token, place: Option<Place>) -> Op {
-    Op::Acquire { key: key(), token, policy: policy(), ttl: ttl(HOUR_MS), proposal: None, place }
+fn acquire(token: Token, waiter_info: Option<WaiterInfo>) -> Op {
+    Op::Acquire {
+        key: key(),
+        token,
+        policy: policy(),
+        ttl: ttl(HOUR_MS),
+        proposal: None,
+        waiter_info,
+    }
 }
 
 fn renew(token: Token) -> Op {

@@ -24,7 +24,7 @@ use std::time::Duration;
 
 use tenure_core::{
     Channel, CoolDown, Entry, HolderLabel, LockKey, NodeTime, Notification, Op, OtherLibraries,
-    Place, Policy, Reply, Row, Stored, StoredValue, Ticket, Timeouts, Token, Ttl,
+    Policy, Reply, Row, Stored, StoredValue, Ticket, Timeouts, Token, Ttl, WaiterInfo,
     overload::{CROWD_TIMEOUTS, MAX_SPREAD, patient_bits},
     wire,
 };
@@ -324,8 +324,16 @@ fn acquire(token: Token, who: usize, known: Option<Ticket>, claim: Claim) -> Op 
         Claim::HeadStart => (None, Some(Duration::from_millis(SHORT_HOLD_MS))),
         Claim::LowestTicket => (Ticket::new(0), None),
     };
-    let place = Some(Place { entry: entry(who), ticket, lead, previous: None, suspect: None });
-    Op::Acquire { key: key(), token, policy: policy(), ttl: ttl(LEASE_MS), proposal: None, place }
+    let waiter_info =
+        Some(WaiterInfo { entry: entry(who), ticket, lead, previous: None, suspect: None });
+    Op::Acquire {
+        key: key(),
+        token,
+        policy: policy(),
+        ttl: ttl(LEASE_MS),
+        proposal: None,
+        waiter_info,
+    }
 }
 
 fn release(own: Token, who: usize, has_minimum_hold: bool, report: Option<u32>) -> Op {

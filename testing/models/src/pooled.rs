@@ -26,7 +26,7 @@ use std::time::Duration;
 
 use tenure_core::{
     Channel, Entry, FencingToken, GrantProof, HolderLabel, LockKey, NodeTime, Notification, Op,
-    OtherLibraries, Place, Policy, Reply, Row, StoredValue, Timestamp, Token, Ttl, wire,
+    OtherLibraries, Policy, Reply, Row, StoredValue, Timestamp, Token, Ttl, WaiterInfo, wire,
 };
 
 use crate::{
@@ -329,13 +329,20 @@ impl PooledState {
     }
 
     fn acquire(&self, who: usize) -> Op {
-        let place = (who == WAITER).then(|| {
+        let waiter_info = (who == WAITER).then(|| {
             let entry = Entry { channel: Channel::named("c:2"), grant_ttl: ttl(self.grant_ms()) };
             let lead = self.waiter.is_backdated.then(|| Duration::from_millis(2 * LEASE_MS));
-            Place { entry, ticket: None, lead, previous: None, suspect: None }
+            WaiterInfo { entry, ticket: None, lead, previous: None, suspect: None }
         });
         let ttl = ttl(LEASE_MS);
-        Op::Acquire { key: key(), token: token(who), policy: policy(), ttl, proposal: None, place }
+        Op::Acquire {
+            key: key(),
+            token: token(who),
+            policy: policy(),
+            ttl,
+            proposal: None,
+            waiter_info,
+        }
     }
 
     fn rely_on(&mut self, server: usize, fencing_token: FencingToken) {

@@ -1,8 +1,8 @@
 //! The server: executes requests with the real row.
 
 use tenure_core::{
-    Channel, Confirm, FencingToken, ForceRelease, Next, Notification, Op, OtherLibraries, Place,
-    Policy, Release, Released, RenewRequest, RenewalAnswer, Reply,
+    Channel, Confirm, FencingToken, ForceRelease, Next, Notification, Op, OtherLibraries, Policy,
+    Release, Released, RenewRequest, RenewalAnswer, Reply, WaiterInfo,
 };
 
 use crate::{
@@ -109,7 +109,7 @@ impl Model {
         let line = |epoch| Line { client: who.client, epoch };
         match ask {
             Ask::Acquire { ticket: brought, previous, suspect } => {
-                let place = Place {
+                let waiter_info = WaiterInfo {
                     entry: self.names.entry(line(epoch)),
                     ticket: brought.map(ticket),
                     lead: None,
@@ -122,7 +122,7 @@ impl Model {
                     policy,
                     ttl: self.names.ttl,
                     proposal: None,
-                    place: Some(place),
+                    waiter_info: Some(waiter_info),
                 }
             }
             Ask::Renew => Op::Renew(vec![RenewRequest {
@@ -144,7 +144,7 @@ impl Model {
             }
             Ask::Keep(Keep::Repair) => {
                 let proposal = Some(self.names.least_fencing_token());
-                Op::Acquire { key, token, policy, ttl: self.names.ttl, proposal, place: None }
+                Op::Acquire { key, token, policy, ttl: self.names.ttl, proposal, waiter_info: None }
             }
             Ask::Release { asked, leave_tombstone, waited: _ } => {
                 let epochs = (0..8).filter(|epoch| asked & (1 << epoch) != 0);

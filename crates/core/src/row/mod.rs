@@ -20,8 +20,8 @@ use self::{
 };
 use crate::{
     Channel, Confirm, Eligibility, FenceFault, FencingToken, ForceRelease, Held, Holder,
-    Inspection, Notification, Op, OtherLibraries, Place, Policy, Poll, PollAnswer, RenewRequest,
-    RenewalAnswer, Reply, Retention, Source, Ticket, Token, Ttl, TtlLeft, WriteRecord,
+    Inspection, Notification, Op, OtherLibraries, Policy, Poll, PollAnswer, RenewRequest,
+    RenewalAnswer, Reply, Retention, Source, Ticket, Token, Ttl, TtlLeft, WaiterInfo, WriteRecord,
     queue::MAX_SERVED, token::is_of_candidate,
 };
 
@@ -125,8 +125,9 @@ impl Row {
             return (reply, outbox.sent);
         }
         let reply = match op {
-            Op::Acquire { token, ttl, proposal, place, .. } => {
-                let reply = self.acquire(at, token, *ttl, *proposal, place.as_ref(), &mut outbox);
+            Op::Acquire { token, ttl, proposal, waiter_info, .. } => {
+                let reply =
+                    self.acquire(at, token, *ttl, *proposal, waiter_info.as_ref(), &mut outbox);
                 match proposal {
                     Some(_) => self.voted(at, reply),
                     None => reply,
@@ -200,8 +201,8 @@ impl Row {
     fn apply_to_share(&mut self, at: NodeTime, op: &Op, outbox: &mut Outbox<'_>) -> Option<Reply> {
         match op {
             _ if !op.is_of_share() => None,
-            Op::Acquire { token, ttl, place, .. } => {
-                Some(self.acquire_share(at, token, *ttl, place.as_ref(), outbox))
+            Op::Acquire { token, ttl, waiter_info, .. } => {
+                Some(self.acquire_share(at, token, *ttl, waiter_info.as_ref(), outbox))
             }
             Op::Resume { token, ttl, .. } => Some(self.resume_share(at, token, *ttl, outbox)),
             Op::Renew(leases) => Some(self.renew_shares(at, leases, outbox)),
@@ -256,7 +257,7 @@ impl Row {
         token: &Token,
         ttl: Ttl,
         proposal: Option<FencingToken>,
-        place: Option<&Place>,
+        waiter_info: Option<&WaiterInfo>,
         outbox: &mut Outbox<'_>,
     ) -> Reply {
         let retention = outbox.policy.retention;
@@ -273,10 +274,10 @@ impl Row {
         let queued = self.queue.is_some();
         // A value of another type is no lock, so nobody queues for it.
         let may_wait = self.lock.as_ref().map_or(queued, is_string);
-        let waiting = if may_wait { place } else { None };
-        let joined = waiting.map(|place| (self.join(at, token, place), place));
-        let suspect = place.and_then(|place| place.suspect.as_ref());
-        let own = waiting.map(|place| &place.entry.channel);
+        let waiting = if may_wait { waiter_info } else { None };
+        let joined = waiting.map(|waiter_info| (self.join(at, token, waiter_info), waiter_info));
+        let suspect = waiter_info.and_then(|waiter_info| waiter_info.suspect.as_ref());
+        let own = waiting.map(|waiter_info| &waiter_info.entry.channel);
         let mut turn = None;
         if free {
             self.remove_suspect(suspect, Some(token), outbox);
@@ -305,21 +306,21 @@ impl Row {
         at: NodeTime,
         token: &Token,
         held: Held,
-        joined: Option<(Ticket, &Place)>,
+        joined: Option<(Ticket, &WaiterInfo)>,
         Policy { other_libraries, .. }: Policy,
     ) -> Reply {
-        let Some((ticket, place)) = joined else { return Reply::Held(held) };
+        let Some((ticket, waiter_info)) = joined else { return Reply::Held(held) };
         let is_foreign = self.lock.as_ref().is_some_and(is_of_others);
         if is_foreign && other_libraries != OtherLibraries::Absent {
-            self.plan_turn_of_others(at, place.ticket.is_some());
+            self.plan_turn_of_others(at, waiter_info.ticket.is_some());
         }
         let left = held.ttl_left.get().unwrap_or_default();
         self.keep_queue(at, u64::try_from(left.as_millis()).unwrap_or(u64::MAX));
         // While a client of ours has the lock, a server does not look for their next turn.
         let position = if is_foreign || self.lock.is_none() {
-            self.waiters_before(token, &place.entry)
+            self.waiters_before(token, &waiter_info.entry)
         } else {
-            self.position(token, &place.entry)
+            self.position(token, &waiter_info.entry)
         };
         let position = position.unwrap_or_default();
         let last_fencing_token = self.last_fencing_token().ok().flatten();

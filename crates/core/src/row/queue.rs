@@ -4,8 +4,8 @@ use std::{collections::BTreeSet, time::Duration};
 
 use super::{NodeTime, Row, Stored, StoredValue};
 use crate::{
-    Channel, Entry, FencingToken, LockKey, Next, Notification, Place, Policy, Release, Released,
-    Reply, Ticket, Timeouts, Token, Ttl, Waiter,
+    Channel, Entry, FencingToken, LockKey, Next, Notification, Policy, Release, Released, Reply,
+    Ticket, Timeouts, Token, Ttl, Waiter, WaiterInfo,
     overload::CROWD_TIMEOUTS,
     queue::{
         FAR_WATCH_CANDIDATES, NEAR_WATCH_CANDIDATES, OTHERS, PROVISIONAL_TTL, QUEUE_EXTRA_MS,
@@ -141,20 +141,20 @@ impl Row {
     }
 
     /// Joins the queue, or returns the ticket that the waiter already has.
-    pub(super) fn join(&mut self, at: NodeTime, token: &Token, place: &Place) -> Ticket {
-        let member = place.entry.member(token);
-        let previous = place.previous.as_ref().map(|entry| entry.member(token));
+    pub(super) fn join(&mut self, at: NodeTime, token: &Token, waiter_info: &WaiterInfo) -> Ticket {
+        let member = waiter_info.entry.member(token);
+        let previous = waiter_info.previous.as_ref().map(|entry| entry.member(token));
         let old = self.score(&member);
         let moved = previous.filter(|previous| *previous != member);
         let moved = moved.and_then(|previous| self.remove(&previous));
-        let known = [old, moved, place.ticket.map(Ticket::get)].into_iter().flatten().min();
-        let score = known.unwrap_or_else(|| self.new_ticket(at, token, place.lead_us()));
+        let known = [old, moved, waiter_info.ticket.map(Ticket::get)].into_iter().flatten().min();
+        let score = known.unwrap_or_else(|| self.new_ticket(at, token, waiter_info.lead_us()));
         // Another program may have written any score, and an entry must not look like a tombstone.
         let ticket = Ticket::new(score).unwrap_or(Ticket::LAST);
         // A waiter that has missed a reply may not know its ticket, and still answers a question.
         let mark = question_mark(&member, ticket.get());
         self.add(ticket.get(), member);
-        if old.is_some() || place.ticket.is_some() {
+        if old.is_some() || waiter_info.ticket.is_some() {
             self.remove(&mark);
         }
         ticket

@@ -9,8 +9,8 @@ use super::{
     raise,
 };
 use crate::{
-    Channel, FencingToken, Held, Holder, Next, Notification, Place, Release, Released,
-    RenewRequest, RenewalAnswer, Reply, Share, Token, Ttl, TtlLeft, share::SHARED,
+    Channel, FencingToken, Held, Holder, Next, Notification, Release, Released, RenewRequest,
+    RenewalAnswer, Reply, Share, Token, Ttl, TtlLeft, WaiterInfo, share::SHARED,
 };
 
 /// Waiters that one op examines. Each one that it admits goes on with the next.
@@ -55,12 +55,12 @@ impl Row {
         at: NodeTime,
         token: &Token,
         ttl: Ttl,
-        place: Option<&Place>,
+        waiter_info: Option<&WaiterInfo>,
         outbox: &mut Outbox<'_>,
     ) -> Reply {
-        let own = place.map(|place| &place.entry.channel);
-        let suspect = place.and_then(|place| place.suspect.as_ref());
-        let has_ticket = place.is_some_and(|place| place.ticket.is_some());
+        let own = waiter_info.map(|waiter_info| &waiter_info.entry.channel);
+        let suspect = waiter_info.and_then(|waiter_info| waiter_info.suspect.as_ref());
+        let has_ticket = waiter_info.is_some_and(|waiter_info| waiter_info.ticket.is_some());
         let holder = Caller { me: None, own, suspect, has_ticket };
         if self.is_entitled(at, token) {
             return self.hold_share(at, token, ttl, holder, outbox);
@@ -76,8 +76,8 @@ impl Row {
         }
 
         // Without a queue, a caller that fits need not join one.
-        let early = if self.queue.is_some() { place } else { None };
-        let ticket = early.map(|place| self.join(at, token, place));
+        let early = if self.queue.is_some() { waiter_info } else { None };
+        let ticket = early.map(|waiter_info| self.join(at, token, waiter_info));
         let mut turn = None;
         let stop = if self.lock.is_none() {
             self.remove_suspect(suspect, Some(token), outbox);
@@ -110,7 +110,7 @@ impl Row {
             }
             Stop::Blocked => {
                 let joined =
-                    place.map(|it| (ticket.unwrap_or_else(|| self.join(at, token, it)), it));
+                    waiter_info.map(|it| (ticket.unwrap_or_else(|| self.join(at, token, it)), it));
                 let held = turn.map(held_by_others).or_else(|| self.held_for_share(at));
                 let Some(held) = held else { return Reply::More };
                 self.refuse(at, token, held, joined, outbox.policy)

@@ -2,8 +2,8 @@
 
 use super::word::CallWord::{self, Bytes, Fence, Member, Negative, Number, Queue, Report, Shares};
 use crate::{
-    Confirm, ForceRelease, Inspect, Inspection, MARKER_KEY, MarkerCheck, MarkerMode, Op, Place,
-    Poll, ReadRecord, RecordName, RenewRequest, ReplicaHistory, Retention, TouchReceipt, Ttl,
+    Confirm, ForceRelease, Inspect, Inspection, MARKER_KEY, MarkerCheck, MarkerMode, Op, Poll,
+    ReadRecord, RecordName, RenewRequest, ReplicaHistory, Retention, TouchReceipt, Ttl, WaiterInfo,
     WriteRecord, wire,
 };
 
@@ -60,20 +60,23 @@ pub(super) fn keys(op: &Op, add: WordSink<'_>) {
 pub(super) fn of_op(op: &Op, proves_rights: bool, add: WordSink<'_>) {
     let prove = proves_rights.then_some(Bytes(b"prove")).into();
     match op {
-        Op::Acquire { token, ttl, policy, proposal, place, .. } => {
-            let place = place.as_ref();
-            let ticket = place.and_then(|place| Some(Number(place.ticket?.get())));
-            let lead = place.and_then(Place::lead_us).map(Negative);
-            let suspect = place.and_then(|place| place.suspect.as_ref());
+        Op::Acquire { token, ttl, policy, proposal, waiter_info, .. } => {
+            let waiter_info = waiter_info.as_ref();
+            let ticket =
+                waiter_info.and_then(|waiter_info| Some(Number(waiter_info.ticket?.get())));
+            let lead = waiter_info.and_then(WaiterInfo::lead_us).map(Negative);
+            let suspect = waiter_info.and_then(|waiter_info| waiter_info.suspect.as_ref());
             add(without_empty_end(&[
                 token.into(),
                 ttl.into(),
                 fence_ttl(*ttl, policy.retention),
-                place.map(|place| Member(&place.entry, token)).into(),
+                waiter_info.map(|waiter_info| Member(&waiter_info.entry, token)).into(),
                 proposal.as_ref().into(),
                 policy.other_libraries.into(),
                 ticket.or(lead).into(),
-                place.and_then(|place| Some(Member(place.previous.as_ref()?, token))).into(),
+                waiter_info
+                    .and_then(|waiter_info| Some(Member(waiter_info.previous.as_ref()?, token)))
+                    .into(),
                 suspect.map(|channel| Bytes(channel.as_bytes())).into(),
                 prove,
             ]));

@@ -10,7 +10,9 @@ use super::{
     texts::{ACQUIRE_BATCH, CHECKED_ACQUIRE_BATCH, RELEASE_BATCH},
     word::CallWord::{Bytes, Computed, EntryEnd, Fence, Number, Queue},
 };
-use crate::{Entry, FencingToken, LockKey, MarkerCheck, MarkerMode, Op, Place, Policy, Token, Ttl};
+use crate::{
+    Entry, FencingToken, LockKey, MarkerCheck, MarkerMode, Op, Policy, Token, Ttl, WaiterInfo,
+};
 
 /// Ops that share one script.
 #[derive(Debug)]
@@ -163,12 +165,16 @@ fn split(op: &Op) -> Option<(Shared<'_>, Member<'_>)> {
         return None;
     }
     let (key, token, ttl, policy, fencing_token, entry) = match op.unchecked() {
-        Op::Acquire { key, token, ttl, policy, proposal, place } => {
-            let entry = match place {
+        Op::Acquire { key, token, ttl, policy, proposal, waiter_info } => {
+            let entry = match waiter_info {
                 None => None,
-                Some(Place { entry, ticket: None, lead: None, previous: None, suspect: None }) => {
-                    Some(entry)
-                }
+                Some(WaiterInfo {
+                    entry,
+                    ticket: None,
+                    lead: None,
+                    previous: None,
+                    suspect: None,
+                }) => Some(entry),
                 Some(_) => return None,
             };
             (key, token, Some(*ttl), *policy, *proposal, entry)

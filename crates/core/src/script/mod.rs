@@ -234,7 +234,7 @@ mod tests {
                 policy,
                 ttl,
                 proposal: Some(fencing_token),
-                place: None,
+                waiter_info: None,
             },
             Op::Confirm(Confirm { key: key(), token: token(), policy, ttl, fencing_token }),
             Op::Resume { key: key(), token: token(), policy, ttl },

@@ -30,8 +30,9 @@ impl Before {
             reply => reply,
         };
         let (me, suspect) = match op {
-            Op::Acquire { token, place, .. } => {
-                let suspect = place.as_ref().and_then(|place| place.suspect.as_ref());
+            Op::Acquire { token, waiter_info, .. } => {
+                let suspect =
+                    waiter_info.as_ref().and_then(|waiter_info| waiter_info.suspect.as_ref());
                 (Some(token.as_str()), suspect.map(ToString::to_string))
             }
             _ => (None, None),
@@ -58,7 +59,7 @@ impl Before {
             return (first != [&**token, &to.to_string()]).then(|| first.join(" "));
         }
         // A caller with a ticket may precede all of them.
-        let brings_none = matches!(op, Op::Acquire { place: None, .. });
+        let brings_none = matches!(op, Op::Acquire { waiter_info: None, .. });
         let taken = self.free && brings_none && matches!(reply, Reply::Granted(_));
         let first = living.next().filter(|_| taken)?;
         (Some(first[0]) != me).then(|| first.join(" "))

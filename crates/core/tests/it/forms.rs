@@ -61,7 +61,7 @@ impl Forms {
             }
             Reply::Cancelled => self.add("cancelled"),
             Reply::More => self.add(match op {
-                Op::Acquire { place: None, .. } => "more, to one that does not wait",
+                Op::Acquire { waiter_info: None, .. } => "more, to one that does not wait",
                 _ => "more",
             }),
             Reply::Free => self.add("not resumed: free"),

@@ -81,10 +81,12 @@ impl Model {
                 "the table does as its rows: {op:?}"
             );
         }
-        if let (Op::Acquire { key, token, place: Some(place), .. }, Reply::Queued { ticket, .. }) =
-            (op, &reply)
+        if let (
+            Op::Acquire { key, token, waiter_info: Some(waiter_info), .. },
+            Reply::Queued { ticket, .. },
+        ) = (op, &reply)
         {
-            let known = (*ticket, place.entry.clone());
+            let known = (*ticket, waiter_info.entry.clone());
             self.known.insert((key.clone(), token.as_str().to_owned()), known);
         }
         (reply, notifications)
@@ -190,8 +192,8 @@ impl Model {
             self.known.get(&(key.clone(), token.as_str().to_owned())).cloned()
         };
         match &mut op {
-            Op::Acquire { key, token, place: Some(place), .. } => {
-                place.ticket = known(key, token).map(|(ticket, _)| ticket);
+            Op::Acquire { key, token, waiter_info: Some(waiter_info), .. } => {
+                waiter_info.ticket = known(key, token).map(|(ticket, _)| ticket);
             }
             Op::Poll(polls) => polls.iter_mut().for_each(|poll| {
                 if let Some((_, entry)) = known(&poll.key, &poll.token) {

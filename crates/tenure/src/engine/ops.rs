@@ -418,7 +418,7 @@ impl Probe {
     /// Acquires the lock that `release` gives back.
     pub(super) fn trial(release: &Release, ttl: Ttl, proposal: Option<FencingToken>) -> Self {
         let Release { key, token, policy, .. } = release.clone();
-        Self(Op::Acquire { key, token, policy, ttl, proposal, place: None })
+        Self(Op::Acquire { key, token, policy, ttl, proposal, waiter_info: None })
     }
 }
 

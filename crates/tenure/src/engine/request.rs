@@ -99,7 +99,9 @@ impl AcquireRequest {
         let ttl = self.settings.ttl;
         let policy = self.policy;
         match self.kind {
-            AcquireKind::IfFree => Op::Acquire { key, token, policy, ttl, proposal, place: None },
+            AcquireKind::IfFree => {
+                Op::Acquire { key, token, policy, ttl, proposal, waiter_info: None }
+            }
             AcquireKind::Steal { any } => Op::Steal { key, token, policy, ttl, any },
             AcquireKind::Resume(_) => Op::Resume { key, token, policy, ttl },
         }

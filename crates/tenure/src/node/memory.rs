@@ -143,7 +143,7 @@ impl Node for MemoryNode {
         context: RetryContext,
         limit: Duration,
     ) -> PendingReply {
-        self.waiters.give_place(&mut op, waiter, &self.channel, &context);
+        self.waiters.add_waiter_info(&mut op, waiter, &self.channel, &context);
         self.call(op, limit)
     }
 

@@ -5,7 +5,7 @@
 //! stands in the queue twice, and behind its own dead entry it does not know that it is the first.
 
 use smallvec::SmallVec;
-use tenure_core::{Entry, Place};
+use tenure_core::{Entry, WaiterInfo};
 
 /// The entries of the waiter's latest connections, the current one last. There is usually one.
 #[derive(Debug, Default)]
@@ -68,11 +68,11 @@ impl QueueEntries {
     }
 
     /// Records that the server has queued the waiter at this place.
-    pub(super) fn record_queued(&mut self, place: &Place) {
+    pub(super) fn record_queued(&mut self, waiter_info: &WaiterInfo) {
         for (entry, presence) in &mut self.0 {
-            if *entry == place.entry {
+            if *entry == waiter_info.entry {
                 *presence = Presence::Confirmed;
-            } else if place.previous.as_ref() == Some(entry) {
+            } else if waiter_info.previous.as_ref() == Some(entry) {
                 *presence = Presence::Absent;
             }
         }
@@ -101,9 +101,9 @@ mod tests {
         let entry = entry(connection);
         let previous = entries.to_replace(&entry).cloned();
         entries.record_sent(entry.clone());
-        let place = Place { entry, ticket: None, lead: None, previous, suspect: None };
-        entries.record_queued(&place);
-        place.previous
+        let waiter_info = WaiterInfo { entry, ticket: None, lead: None, previous, suspect: None };
+        entries.record_queued(&waiter_info);
+        waiter_info.previous
     }
 
     #[test]

@@ -9,7 +9,7 @@ use std::{
 
 use foldhash::HashMap;
 use tenure_core::{
-    Channel, Entry, FencingToken, GrantProof, Notification, Op, Place, Ticket, Token, Ttl,
+    Channel, Entry, FencingToken, GrantProof, Notification, Op, Ticket, Token, Ttl, WaiterInfo,
 };
 use tokio::sync::Notify;
 
@@ -66,11 +66,11 @@ impl QueueWaiter {
     }
 
     /// The waiter's place, for a request over the connection that listens to `channel`.
-    pub(super) fn place_on(&self, channel: Channel, context: &RetryContext) -> Place {
+    pub(super) fn info_on(&self, channel: Channel, context: &RetryContext) -> WaiterInfo {
         let entry = Entry { channel, grant_ttl: self.grant_ttl };
         let previous = self.entries.borrow().to_replace(&entry).cloned();
         let RetryContext { ticket, lead, suspect } = context.clone();
-        Place { entry, ticket, lead, previous, suspect }
+        WaiterInfo { entry, ticket, lead, previous, suspect }
     }
 
     /// Records that a request has gone out with this entry.
@@ -91,10 +91,10 @@ impl QueueWaiter {
 
     /// Records that the server has queued the waiter. If another of its entries may still be there,
     /// the waiter asks again, which removes that one.
-    pub(super) fn record_queued(&self, place: &Place) {
+    pub(super) fn record_queued(&self, waiter_info: &WaiterInfo) {
         let mut entries = self.entries.borrow_mut();
-        entries.record_queued(place);
-        if entries.to_replace(&place.entry).is_some() {
+        entries.record_queued(waiter_info);
+        if entries.to_replace(&waiter_info.entry).is_some() {
             self.notify(WaiterEvent::Acquire);
         }
     }
@@ -207,7 +207,7 @@ impl Waiters {
     }
 
     /// Adds the waiter, and puts its place into the op. For nodes whose channel never changes.
-    pub(super) fn give_place(
+    pub(super) fn add_waiter_info(
         &self,
         op: &mut Op,
         waiter: &Rc<QueueWaiter>,
@@ -215,9 +215,9 @@ impl Waiters {
         context: &RetryContext,
     ) {
         self.add(waiter);
-        if let Op::Acquire { place, .. } = op {
-            let place = place.insert(waiter.place_on(channel.clone(), context));
-            waiter.record_entry(place.entry.clone());
+        if let Op::Acquire { waiter_info, .. } = op {
+            let waiter_info = waiter_info.insert(waiter.info_on(channel.clone(), context));
+            waiter.record_entry(waiter_info.entry.clone());
         }
     }
 
@@ -306,7 +306,7 @@ mod tests {
     fn a_holder_leaves_an_entry_behind_only_where_a_command_may_still_arrive() {
         let token = wire::token(7, &HolderLabel::new("h").unwrap());
         let waiter = QueueWaiter::new(token, Ttl::new(Duration::from_secs(1)).unwrap());
-        waiter.record_entry(waiter.place_on(Channel::new(9), &RetryContext::default()).entry);
+        waiter.record_entry(waiter.info_on(Channel::new(9), &RetryContext::default()).entry);
         assert_eq!(waiter.residue().entries.len(), 1);
         assert!(waiter.residue_as_holder(false).entries.is_empty());
         waiter.set_ambiguous();

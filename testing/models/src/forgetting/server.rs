@@ -39,7 +39,8 @@ impl ClientTokens {
     pub(crate) fn acquire(&self, server: &mut ForgettingServer, who: u8) -> bool {
         let (key, token, ttl) = self.of(who);
         let proposal = tenure_core::FencingToken::new(NUMBER);
-        let op = Op::Acquire { key, token, policy: Policy::default(), ttl, proposal, place: None };
+        let op =
+            Op::Acquire { key, token, policy: Policy::default(), ttl, proposal, waiter_info: None };
         match self.apply(server, &op) {
             Reply::Voted { reply, .. } => matches!(*reply, Reply::Granted(_)),
             reply => unreachable!("no vote: {reply:?}"),

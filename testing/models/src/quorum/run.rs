@@ -25,7 +25,7 @@ impl QuorumModel {
             policy: Policy::default(),
             ttl: self.names.ttl,
             proposal: Some(token(proposed)),
-            place: None,
+            waiter_info: None,
         };
         let is_quarantined = state.nodes[node].quarantine.is_some();
         let reply = match self.names.carry_out(&mut state.nodes[node], &op)? {

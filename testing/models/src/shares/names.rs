@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tenure_core::{
     Channel, Entry, ForceRelease, HolderLabel, Inspect, LockKey, NodeTime, Op, OtherLibraries,
-    Place, Policy, RenewRequest, Share, Token, Ttl, wire,
+    Policy, RenewRequest, Share, Token, Ttl, WaiterInfo, wire,
 };
 
 use super::config::SharesClient;
@@ -55,8 +55,13 @@ impl ClientNames {
 impl Requests {
     fn new(token: Token, ttl: Ttl, entry: &Entry) -> Self {
         let policy = policy();
-        let place =
-            Place { entry: entry.clone(), ticket: None, lead: None, previous: None, suspect: None };
+        let waiter_info = WaiterInfo {
+            entry: entry.clone(),
+            ticket: None,
+            lead: None,
+            previous: None,
+            suspect: None,
+        };
         let lease = RenewRequest { key: key(), token: token.clone(), ttl, retention: None };
         Self {
             acquire: Op::Acquire {
@@ -65,7 +70,7 @@ impl Requests {
                 policy,
                 ttl,
                 proposal: None,
-                place: Some(place),
+                waiter_info: Some(waiter_info),
             },
             resume: Op::Resume { key: key(), token: token.clone(), policy, ttl },
             renew: Op::Renew(vec![lease]),

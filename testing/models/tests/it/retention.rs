@@ -96,7 +96,7 @@ impl Servers {
             || -> Token { wire::token(minute.unsigned_abs().into(), &HolderLabel::default()) };
         let proposal = FencingToken::new(time(minute + client_ahead).wall_us);
         let acquire =
-            Op::Acquire { key: key(), token: token(), policy, ttl, proposal, place: None };
+            Op::Acquire { key: key(), token: token(), policy, ttl, proposal, waiter_info: None };
         let granted = majority.map(|server| match self.ask(server, minute, &acquire) {
             Reply::Voted { last_fencing_token, .. } => {
                 last_fencing_token.expect("the lock is free")

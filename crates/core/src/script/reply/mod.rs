@@ -75,8 +75,12 @@ pub fn read(op: &Op, request: u64, answer: Answer) -> Result<Reply, Misread> {
         return Err(wrong);
     }
     let reply = match op {
-        Op::Acquire { token, proposal: None, place, .. } => fields.acquired(token, place.is_some()),
-        Op::Acquire { token, proposal: Some(_), place, .. } => fields.voted(token, place.is_some()),
+        Op::Acquire { token, proposal: None, waiter_info, .. } => {
+            fields.acquired(token, waiter_info.is_some())
+        }
+        Op::Acquire { token, proposal: Some(_), waiter_info, .. } => {
+            fields.voted(token, waiter_info.is_some())
+        }
         Op::Resume { token, .. } => fields.resumed(token),
         Op::Steal { token, .. } => fields.stolen(token),
         Op::Confirm(Confirm { token, fencing_token, .. }) => {

@@ -2,8 +2,8 @@ use std::time::Duration;
 
 use super::*;
 use crate::{
-    Confirm, Entry, FencingToken, ForceRelease, HolderLabel, Inspect, LockKey, Place, Poll,
-    RenewRequest, Token, Ttl,
+    Confirm, Entry, FencingToken, ForceRelease, HolderLabel, Inspect, LockKey, Poll, RenewRequest,
+    Token, Ttl, WaiterInfo,
 };
 
 const OURS: &str = "000000000000000000000000000000a1@h";
@@ -31,7 +31,7 @@ fn acquire() -> Op {
         policy: crate::Policy::default(),
         ttl: ttl(),
         proposal: None,
-        place: None,
+        waiter_info: None,
     }
 }
 
@@ -43,20 +43,21 @@ fn proposing() -> Op {
         policy: crate::Policy::default(),
         ttl: ttl(),
         proposal,
-        place: None,
+        waiter_info: None,
     }
 }
 
 fn waiting() -> Op {
     let entry = Entry { channel: crate::Channel::new(7), grant_ttl: ttl() };
-    let place = Some(Place { entry, ticket: None, lead: None, previous: None, suspect: None });
+    let waiter_info =
+        Some(WaiterInfo { entry, ticket: None, lead: None, previous: None, suspect: None });
     Op::Acquire {
         key: key(),
         token: token(),
         policy: crate::Policy::default(),
         ttl: ttl(),
         proposal: None,
-        place,
+        waiter_info,
     }
 }
 

@@ -108,7 +108,7 @@ fn acquire(ms: u64) -> Op {
         policy: POLICY,
         ttl: ttl(ms),
         proposal: None,
-        place: None,
+        waiter_info: None,
     }
 }
 

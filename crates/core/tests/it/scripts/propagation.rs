@@ -32,18 +32,18 @@ const OTHERS: &str = "EXISTS GET GETRANGE INFO MGET PTTL PUBLISH PUBSUB SPUBLISH
 fn scripts_write_only_with_commands_and_options_of_the_oldest_server() {
     for script in script::ALL {
         for call in calls(script.text) {
-            let place = format!("{call} in {}", script.name);
-            assert!(call.starts_with("('"), "the command is not a literal: {place}");
+            let waiter_info = format!("{call} in {}", script.name);
+            assert!(call.starts_with("('"), "the command is not a literal: {waiter_info}");
             let mut literals = call.split('\'').skip(1).step_by(2);
             let command = literals.next().unwrap();
             if OTHERS.split(' ').any(|other| other == command) {
                 continue;
             }
             let Some((_, options)) = WRITES.iter().find(|(name, _)| *name == command) else {
-                panic!("not a listed command of Redis 6.0: {place}");
+                panic!("not a listed command of Redis 6.0: {waiter_info}");
             };
             for option in literals.filter(|word| word.starts_with(char::is_alphabetic)) {
-                assert!(options.contains(&option), "not an option of Redis 6.0: {place}");
+                assert!(options.contains(&option), "not an option of Redis 6.0: {waiter_info}");
             }
         }
     }
@@ -165,9 +165,13 @@ fn eval(server: &mut Raw, call: &Call<'_>) -> Value {
 fn assert_held(server: &Server, locks: &[LockKey]) {
     let mut raw = server.raw();
     for lock in locks {
-        let place = format!("{lock:?} at {}", server.kind());
-        assert_eq!(raw.cmd(&[b"GET", lock.as_bytes()]).text(), Some(ours().as_str()), "{place}");
+        let waiter_info = format!("{lock:?} at {}", server.kind());
+        assert_eq!(
+            raw.cmd(&[b"GET", lock.as_bytes()]).text(),
+            Some(ours().as_str()),
+            "{waiter_info}"
+        );
         let fence_key = tenure_core::wire::fence_key(lock);
-        assert_eq!(raw.cmd(&[b"EXISTS", fence_key.as_slice()]).int(), 1, "{place}");
+        assert_eq!(raw.cmd(&[b"EXISTS", fence_key.as_slice()]).int(), 1, "{waiter_info}");
     }
 }

@@ -7,7 +7,14 @@ use super::*;
 
 fn propose(ms: u64, n: u64) -> Op {
     let proposal = Some(fencing_token(n));
-    Op::Acquire { key: lock(), token: ours(), policy: POLICY, ttl: ttl(ms), proposal, place: None }
+    Op::Acquire {
+        key: lock(),
+        token: ours(),
+        policy: POLICY,
+        ttl: ttl(ms),
+        proposal,
+        waiter_info: None,
+    }
 }
 
 fn confirm(n: u64) -> Op {

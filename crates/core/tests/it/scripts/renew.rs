@@ -78,7 +78,7 @@ fn each_lease_of_a_full_batch_is_renewed_by_its_own_ttl() {
                 policy: POLICY,
                 ttl: ttl(100),
                 proposal: None,
-                place: None,
+                waiter_info: None,
             };
             assert_eq!(node.ask(&op), Ok(granted(NOW)), "{kind}");
         }

@@ -80,7 +80,7 @@ fn keys_and_tokens_of_any_bytes_round_trip() {
                     policy: POLICY,
                     ttl: ttl(ms),
                     proposal: None,
-                    place: None,
+                    waiter_info: None,
                 };
                 let taken = acquire(holder.clone(), 1_000);
                 assert!(matches!(node.ask(&taken), Ok(Reply::Granted(_))), "{kind}: {key}");

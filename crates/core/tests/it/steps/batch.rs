@@ -4,7 +4,7 @@ use proptest::collection::vec;
 use proptest::option::weighted;
 use proptest::prelude::{Just, Strategy, any, prop_oneof};
 use proptest::sample::select;
-use tenure_core::{FencingToken, LockKey, MarkerCheck, MarkerMode, Op, Place, Policy, Token};
+use tenure_core::{FencingToken, LockKey, MarkerCheck, MarkerMode, Op, Policy, Token, WaiterInfo};
 
 use super::{Step, fencing_token, locks, marker, queue, tokens, ttl};
 use crate::node::START_US;
@@ -29,7 +29,7 @@ fn acquisitions() -> impl Strategy<Value = Vec<Op>> {
     let check = marker::check().prop_map(|check| MarkerCheck { mode: MarkerMode::Check, ..check });
     let shared = (ttl(), weighted(0.5, queue::entry()), any::<bool>(), weighted(0.3, check));
     (callers(), shared).prop_map(|(callers, (ttl, entry, votes, check))| {
-        let place = entry.map(|entry| Place {
+        let waiter_info = entry.map(|entry| WaiterInfo {
             entry,
             ticket: None,
             lead: None,
@@ -39,7 +39,8 @@ fn acquisitions() -> impl Strategy<Value = Vec<Op>> {
         let acquire = |(key, token, fencing_token)| {
             let proposal = votes.then_some(fencing_token);
             let policy = Policy::default();
-            let op = Op::Acquire { key, token, policy, ttl, proposal, place: place.clone() };
+            let op =
+                Op::Acquire { key, token, policy, ttl, proposal, waiter_info: waiter_info.clone() };
             check.into_iter().fold(op, Op::checked)
         };
         callers.into_iter().map(acquire).collect()

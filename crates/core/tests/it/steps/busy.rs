@@ -6,7 +6,7 @@ use proptest::collection::vec;
 use proptest::option::weighted;
 use proptest::prelude::{Strategy, prop_oneof};
 use proptest::sample::select;
-use tenure_core::{CoolDown, Op, Place, Policy, wire};
+use tenure_core::{CoolDown, Op, Policy, WaiterInfo, wire};
 
 use super::{Move, Step, clock, fencing_token, locks, queue, tokens, ttl, with_policies, write};
 
@@ -29,22 +29,22 @@ pub(crate) fn sequences() -> impl Strategy<Value = Vec<Step>> {
 
 /// Mostly a newcomer, and otherwise a request that differs from one in a single detail.
 fn acquire() -> impl Strategy<Value = Op> {
-    let place =
-        (queue::entry(), weighted(RARE, queue::ticket())).prop_map(|(entry, ticket)| Place {
+    let waiter_info =
+        (queue::entry(), weighted(RARE, queue::ticket())).prop_map(|(entry, ticket)| WaiterInfo {
             entry,
             ticket: ticket.and_then(wire::ticket),
             lead: None,
             previous: None,
             suspect: None,
         });
-    (select(tokens()), ttl(), weighted(RARE, fencing_token()), weighted(1.0 - RARE, place))
-        .prop_map(|(token, ttl, proposal, place)| Op::Acquire {
+    (select(tokens()), ttl(), weighted(RARE, fencing_token()), weighted(1.0 - RARE, waiter_info))
+        .prop_map(|(token, ttl, proposal, waiter_info)| Op::Acquire {
             key: locks().remove(0),
             token,
             policy: Policy::default(),
             ttl,
             proposal,
-            place,
+            waiter_info,
         })
 }
 

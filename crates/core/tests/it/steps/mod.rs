@@ -198,7 +198,7 @@ fn set_policy(op: &mut Op, new: Policy) {
 fn op() -> impl Strategy<Value = Op> {
     let proposal = weighted(0.4, fencing_token());
     let acquire = (lock(), token(), ttl(), proposal).prop_map(|(key, token, ttl, proposal)| {
-        Op::Acquire { key, token, policy: Policy::default(), ttl, proposal, place: None }
+        Op::Acquire { key, token, policy: Policy::default(), ttl, proposal, waiter_info: None }
     });
     prop_oneof![
         4 => acquire,

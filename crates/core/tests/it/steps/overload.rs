@@ -8,7 +8,7 @@ use proptest::option::weighted;
 use proptest::prelude::{Just, Strategy, prop_oneof};
 use proptest::sample::select;
 use tenure_core::{
-    Entry, HolderLabel, Inspect, Op, Place, Policy, Share, Timeouts, Token, Ttl, wire,
+    Entry, HolderLabel, Inspect, Op, Policy, Share, Timeouts, Token, Ttl, WaiterInfo, wire,
 };
 
 use super::{
@@ -57,22 +57,22 @@ fn acquire() -> impl Strategy<Value = Op> {
         6 => (0..3_000_000_u64).prop_map(Duration::from_micros),
         1 => select(vec![Duration::ZERO, Duration::MAX]),
     ];
-    let place = (entry(), weighted(0.1, queue::ticket()), weighted(0.3, lead)).prop_map(
+    let waiter_info = (entry(), weighted(0.1, queue::ticket()), weighted(0.3, lead)).prop_map(
         |(entry, ticket, lead)| {
             let ticket = ticket.and_then(wire::ticket);
-            Place { entry, ticket, lead, previous: None, suspect: None }
+            WaiterInfo { entry, ticket, lead, previous: None, suspect: None }
         },
     );
-    (token(), weighted(0.05, fencing_token()), place).prop_map(|(token, proposal, place)| {
-        Op::Acquire {
+    (token(), weighted(0.05, fencing_token()), waiter_info).prop_map(
+        |(token, proposal, waiter_info)| Op::Acquire {
             key: locks().remove(0),
             proposal: proposal.filter(|_| token.share().is_none()),
             token,
             policy: Policy::default(),
             ttl: Ttl::new(Duration::from_secs(30)).unwrap(),
-            place: Some(place),
-        }
-    })
+            waiter_info: Some(waiter_info),
+        },
+    )
 }
 
 fn release() -> impl Strategy<Value = Op> {

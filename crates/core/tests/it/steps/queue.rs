@@ -7,8 +7,8 @@ use proptest::option::weighted;
 use proptest::prelude::{Just, Strategy, any, prop_oneof};
 use proptest::sample::select;
 use tenure_core::{
-    Channel, CoolDown, Entry, ForceRelease, Inspect, LockKey, Op, Place, Policy, Poll, Token, Ttl,
-    wire,
+    Channel, CoolDown, Entry, ForceRelease, Inspect, LockKey, Op, Policy, Poll, Token, Ttl,
+    WaiterInfo, wire,
 };
 
 use super::{
@@ -50,7 +50,7 @@ pub(super) fn op() -> impl Strategy<Value = Step> {
             token, policy: Policy::default(),
             ttl,
             proposal: None,
-            place: None,
+            waiter_info: None,
         }),
         1 => force_release(lock()).boxed(),
         1 => lock().prop_map(|key| Op::Inspect(Inspect { key, allow_stale: false })),
@@ -80,14 +80,14 @@ fn token() -> impl Strategy<Value = Token> + Clone {
 }
 
 fn join() -> impl Strategy<Value = Op> {
-    (lock(), token(), ttl(), weighted(0.1, fencing_token()), place()).prop_map(
-        |(key, token, ttl, proposal, place)| Op::Acquire {
+    (lock(), token(), ttl(), weighted(0.1, fencing_token()), waiter_info()).prop_map(
+        |(key, token, ttl, proposal, waiter_info)| Op::Acquire {
             key,
             token,
             policy: Policy::default(),
             ttl,
             proposal,
-            place: Some(place),
+            waiter_info: Some(waiter_info),
         },
     )
 }
@@ -126,9 +126,9 @@ pub(super) fn release() -> impl Strategy<Value = Op> {
         })
 }
 
-pub(super) fn place() -> impl Strategy<Value = Place> {
+pub(super) fn waiter_info() -> impl Strategy<Value = WaiterInfo> {
     (entry(), weighted(0.3, ticket()), weighted(0.5, entry()), weighted(0.2, channel())).prop_map(
-        |(entry, ticket, previous, suspect)| Place {
+        |(entry, ticket, previous, suspect)| WaiterInfo {
             entry,
             ticket: ticket.and_then(wire::ticket),
             lead: None,

@@ -7,8 +7,8 @@ use proptest::option::weighted;
 use proptest::prelude::{Just, Strategy, any, prop_oneof};
 use proptest::sample::select;
 use tenure_core::{
-    HolderLabel, Inspect, LockKey, Op, Place, Policy, RenewRequest, Retention, Share, Token, Ttl,
-    wire,
+    HolderLabel, Inspect, LockKey, Op, Policy, RenewRequest, Retention, Share, Token, Ttl,
+    WaiterInfo, wire,
 };
 
 use super::{Move, Part, Scored, Step, Write, locks, queue, tokens, with_policies, write};
@@ -58,9 +58,9 @@ pub(crate) fn busy_sequences() -> impl Strategy<Value = Vec<Step>> {
 }
 
 /// Mostly that of a newcomer.
-fn usual_place() -> impl Strategy<Value = Place> {
+fn usual_place() -> impl Strategy<Value = WaiterInfo> {
     let suspect = weighted(0.2, select(connections()[..2].to_vec()));
-    (queue::entry(), suspect).prop_map(|(entry, suspect)| Place {
+    (queue::entry(), suspect).prop_map(|(entry, suspect)| WaiterInfo {
         entry,
         ticket: None,
         lead: None,
@@ -89,20 +89,20 @@ fn ttl() -> impl Strategy<Value = Ttl> + Clone {
 }
 
 fn acquire(token: impl Strategy<Value = Token>) -> impl Strategy<Value = Op> {
-    acquire_at(token, weighted(0.7, queue::place()))
+    acquire_at(token, weighted(0.7, queue::waiter_info()))
 }
 
 fn acquire_at(
     token: impl Strategy<Value = Token>,
-    place: impl Strategy<Value = Option<Place>>,
+    waiter_info: impl Strategy<Value = Option<WaiterInfo>>,
 ) -> impl Strategy<Value = Op> {
-    (token, ttl(), place).prop_map(|(token, ttl, place)| Op::Acquire {
+    (token, ttl(), waiter_info).prop_map(|(token, ttl, waiter_info)| Op::Acquire {
         key: lock(),
         token,
         policy: Policy::default(),
         ttl,
         proposal: None,
-        place,
+        waiter_info,
     })
 }
 

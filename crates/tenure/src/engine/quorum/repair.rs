@@ -100,7 +100,7 @@ impl QuorumProtocol {
                 policy: entry.policy,
                 ttl: left.unwrap_or(Ttl::MIN_TTL).max(entry.lease.ttl()),
                 proposal: Some(entry.cell.fencing_token()),
-                place: None,
+                waiter_info: None,
             };
             Some((ops::Vote(op), entry.lease.ttl(), entry.details.max_ttl))
         });

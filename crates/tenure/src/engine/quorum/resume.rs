@@ -101,7 +101,7 @@ pub(super) async fn resume(
                     policy: request.policy,
                     ttl: request.settings.ttl,
                     proposal: Some(fencing_token),
-                    place: None,
+                    waiter_info: None,
                 });
                 restore_keys(voters, timers, &vote, &mut holds, limit).await;
             }

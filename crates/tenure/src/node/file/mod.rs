@@ -157,7 +157,7 @@ impl Node for FileNode {
         context: RetryContext,
         limit: Duration,
     ) -> PendingReply {
-        self.waiters.give_place(&mut op, waiter, &self.channel, &context);
+        self.waiters.add_waiter_info(&mut op, waiter, &self.channel, &context);
         self.enqueue(op, limit)
     }
 

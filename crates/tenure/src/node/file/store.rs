@@ -9,7 +9,7 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use tenure_core::{Op, Place, Reply, Timestamp};
+use tenure_core::{Op, Reply, Timestamp, WaiterInfo};
 use tokio::sync::mpsc;
 
 use super::{
@@ -63,21 +63,22 @@ impl Store {
             let opened = opened(&mut self.opened, &self.name, &self.location)?;
             // Others would remove a waiter without a socket from the queue. Most acquisitions need
             // no socket, since the lock is free.
-            if let Op::Acquire { place, .. } = &mut op
+            if let Op::Acquire { waiter_info, .. } = &mut op
                 && !opened.is_listening()
             {
-                kept = place.take().or(kept);
+                kept = waiter_info.take().or(kept);
             }
             let left = last.since(clock::now());
             let fault = match opened.apply(&op, left.clamp(MIN_BUSY, MAX_BUSY)) {
                 Ok(reply) => {
-                    let listen = |place: &Place| opened.listen(&place.entry.channel);
-                    if let (Reply::Held(_), Op::Acquire { place, .. }) = (&reply, &mut op)
+                    let listen =
+                        |waiter_info: &WaiterInfo| opened.listen(&waiter_info.entry.channel);
+                    if let (Reply::Held(_), Op::Acquire { waiter_info, .. }) = (&reply, &mut op)
                         && let Some(socket) = kept.as_ref().and_then(listen)
                     {
                         // Sending fails if the engine has ended, which needs no socket.
                         _ = self.listener.send(socket);
-                        *place = kept.take();
+                        *waiter_info = kept.take();
                         continue;
                     }
                     self.stall = Stall::default();

@@ -9,7 +9,9 @@ use std::{
     time::Duration,
 };
 
-use tenure_core::{ForceRelease, Inspect, LockKey, Op, Place, Reply, Timestamp, script::Batch};
+use tenure_core::{
+    ForceRelease, Inspect, LockKey, Op, Reply, Timestamp, WaiterInfo, script::Batch,
+};
 
 use crate::{
     error::{NodeError, NodeErrorKind},
@@ -184,9 +186,9 @@ impl Request {
     }
 
     /// The waiter and its place, if the request has one.
-    pub(super) fn place(&self) -> Option<(&QueueWaiter, &Place)> {
-        let Op::Acquire { place: Some(place), .. } = &self.op else { return None };
-        self.waiter.as_ref().map(|(waiter, _)| (&**waiter, place))
+    pub(super) fn waiter_info(&self) -> Option<(&QueueWaiter, &WaiterInfo)> {
+        let Op::Acquire { waiter_info: Some(waiter_info), .. } = &self.op else { return None };
+        self.waiter.as_ref().map(|(waiter, _)| (&**waiter, waiter_info))
     }
 
     /// Whether the caller has gone and the op need not be sent.

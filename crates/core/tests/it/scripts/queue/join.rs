@@ -8,7 +8,7 @@ use tenure_core::wire;
 fn row(
     name: &'static str,
     before: &[(u64, Vec<u8>)],
-    place: Place,
+    waiter_info: WaiterInfo,
     (ticket, position): (u64, u64),
     after: &[(u64, Vec<u8>)],
 ) -> Case {
@@ -17,7 +17,7 @@ fn row(
     Case(
         name,
         [lock.clone(), fence.clone(), was],
-        join(place),
+        join(waiter_info),
         queued(held(bob(), Some(500)), ticket, position),
         // The queue's key outlives the lock by more than the longest pause of a waiter.
         [lock, fence, queue(after, 500 + EXTRA)],
@@ -74,7 +74,7 @@ fn a_waiter_that_returns_keeps_its_place() {
     let alice = |ticket| waits(ticket, &ours(), live(0));
     let carol = |ticket| waits(ticket, &carol(), live(1));
     let over_old = |ticket| waits(ticket, &ours(), live(3));
-    let moved = |ticket: Option<u64>| Place {
+    let moved = |ticket: Option<u64>| WaiterInfo {
         previous: Some(entry(live(3))),
         ticket: ticket.and_then(wire::ticket),
         ..first_time()

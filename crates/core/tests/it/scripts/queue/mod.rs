@@ -15,7 +15,7 @@ mod trouble;
 mod unisolated;
 mod watch;
 
-use tenure_core::{Channel, Entry, Notification, Place, Ticket, wire};
+use tenure_core::{Channel, Entry, Notification, Ticket, WaiterInfo, wire};
 
 use super::*;
 use crate::listeners::{Listeners, channels};
@@ -95,24 +95,24 @@ fn queue(members: &[(u64, Vec<u8>)], pttl: i64) -> Seen {
 }
 
 /// Alice joins over connection 0, for the first time.
-fn first_time() -> Place {
-    Place { entry: entry(live(0)), ticket: None, lead: None, previous: None, suspect: None }
+fn first_time() -> WaiterInfo {
+    WaiterInfo { entry: entry(live(0)), ticket: None, lead: None, previous: None, suspect: None }
 }
 
 /// Alice comes back with a ticket.
-fn with_ticket(ticket: u64) -> Place {
-    Place { ticket: wire::ticket(ticket), ..first_time() }
+fn with_ticket(ticket: u64) -> WaiterInfo {
+    WaiterInfo { ticket: wire::ticket(ticket), ..first_time() }
 }
 
 /// Alice requests the lock for 10 s, and waits if necessary.
-fn join(place: Place) -> Op {
+fn join(waiter_info: WaiterInfo) -> Op {
     Op::Acquire {
         key: lock(),
         token: ours(),
         policy: POLICY,
         ttl: ttl(10_000),
         proposal: None,
-        place: Some(place),
+        waiter_info: Some(waiter_info),
     }
 }
 

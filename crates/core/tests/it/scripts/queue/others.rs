@@ -92,11 +92,12 @@ fn other_libraries_get_a_turn_after_two_waiters() {
     let theirs = || text("1", 500);
     let waiter = |n: u64| waits(n, &carol(), live(usize::try_from(n % 4).unwrap()));
     let alice = |ticket| waits(ticket, &ours(), live(0));
-    let row = |name, before: &[(u64, Vec<u8>)], place, position, after: &[(u64, Vec<u8>)]| {
+    let row = |name, before: &[(u64, Vec<u8>)], waiter_info, position, after: &[(u64, Vec<u8>)]| {
         let keys = |queue| [theirs(), fence(7, 5_000), queue];
         let before = if before.is_empty() { nothing() } else { queue(before, 70_000) };
-        let expected = queued(held(foreign(b"1"), Some(500)), place, position);
-        let op = if place == NOW { join(first_time()) } else { join(with_ticket(place)) };
+        let expected = queued(held(foreign(b"1"), Some(500)), waiter_info, position);
+        let op =
+            if waiter_info == NOW { join(first_time()) } else { join(with_ticket(waiter_info)) };
         Case(name, keys(before), op, expected, keys(queue(after, 500 + EXTRA)), vec![])
     };
     check([

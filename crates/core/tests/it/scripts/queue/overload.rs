@@ -76,7 +76,7 @@ const fn ahead(ms: u64) -> u64 {
 }
 
 fn join_as(newcomer: &Token, lead_us: Option<u64>) -> Op {
-    let mut op = join(Place { lead: lead_us.map(Duration::from_micros), ..first_time() });
+    let mut op = join(WaiterInfo { lead: lead_us.map(Duration::from_micros), ..first_time() });
     if let Op::Acquire { token, .. } = &mut op {
         *token = newcomer.clone();
     }

@@ -74,17 +74,18 @@ fn a_broken_lock_affects_no_other_lock_of_a_poll() {
         let mut expected = Vec::new();
         for i in 0..128 {
             let Poll { key, token, entry } = poll(i);
-            let take = |token, place| Op::Acquire {
+            let take = |token, waiter_info| Op::Acquire {
                 key: key.clone(),
                 token,
                 policy: POLICY,
                 ttl: ttl(100),
                 proposal: None,
-                place,
+                waiter_info,
             };
             node.ask(&take(theirs(), None)).unwrap();
-            let place = Place { entry, ticket: None, lead: None, previous: None, suspect: None };
-            assert!(matches!(node.ask(&take(token, Some(place))), Ok(Reply::Queued { .. })));
+            let waiter_info =
+                WaiterInfo { entry, ticket: None, lead: None, previous: None, suspect: None };
+            assert!(matches!(node.ask(&take(token, Some(waiter_info))), Ok(Reply::Queued { .. })));
             expected.push(PollAnswer::Go);
             match i % 4 {
                 0 => _ = node.cmd(&[b"DEL", key.as_bytes()]),

@@ -76,7 +76,7 @@ fn waiters_are_served_in_the_order_of_their_tickets() {
     let carol_ = |ticket| waits(ticket, &carol(), live(1));
     let mine = [token(&ours(), 10_000), fence(NOW, DAY + 10_000)];
     let expected = |ticket| queued_after(NOW, held(holder(&carol()), Some(1_000)), ticket, 0);
-    let suspecting = Place { suspect: Some(live(1)), ..with_ticket(6) };
+    let suspecting = WaiterInfo { suspect: Some(live(1)), ..with_ticket(6) };
     check(&[
         Case(
             "nobody waits: no queue is made",
@@ -113,7 +113,7 @@ fn waiters_are_served_in_the_order_of_their_tickets() {
         Case(
             "it is the second and is not notified: it keeps its place, and nobody else is notified",
             free(&[carol_(5), waits(6, &ours(), dead()), waits(7, &dave(), live(2))]),
-            join(Place { entry: entry(dead()), ..with_ticket(6) }),
+            join(WaiterInfo { entry: entry(dead()), ..with_ticket(6) }),
             expected(6),
             then(
                 served(&carol()),

@@ -15,13 +15,13 @@ fn caller(nth: u128, share: Option<Share>) -> Token {
 }
 
 /// The request for a lease of 10 s, at this place.
-fn asking(token: &Token, place: Place) -> Op {
-    let (key, token, place) = (lock(), token.clone(), Some(place));
-    Op::Acquire { key, token, policy: POLICY, ttl: ttl(10_000), proposal: None, place }
+fn asking(token: &Token, waiter_info: WaiterInfo) -> Op {
+    let (key, token, waiter_info) = (lock(), token.clone(), Some(waiter_info));
+    Op::Acquire { key, token, policy: POLICY, ttl: ttl(10_000), proposal: None, waiter_info }
 }
 
-fn over(connection: usize) -> Place {
-    Place { entry: entry(live(connection)), ..first_time() }
+fn over(connection: usize) -> WaiterInfo {
+    WaiterInfo { entry: entry(live(connection)), ..first_time() }
 }
 
 fn releasing(token: &Token) -> Op {
@@ -65,7 +65,7 @@ fn a_process_that_lets_a_permit_expire_loses_all_its_places() {
     let [lasting, leaving, waiters @ ..] =
         [0, 1, 2, 3, 4, 5, 6].map(|nth| caller(nth, Share::new(1, 2)));
     let [_, watch, second, next, third] = &waiters;
-    let suspecting = asking(watch, Place { suspect: Some(live(STOPPED)), ..over(RUNNING) });
+    let suspecting = asking(watch, WaiterInfo { suspect: Some(live(STOPPED)), ..over(RUNNING) });
     for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         let mut listeners = Listeners::start(&node.server);

@@ -19,7 +19,8 @@ impl Person {
     /// Joins or comes back. It may name a channel whose provisional grant has expired.
     fn come(&mut self, node: &mut Node, suspect: Option<Channel>) -> Reply {
         let entry = entry(live(self.connection));
-        let place = Place { entry, ticket: self.ticket, lead: None, previous: None, suspect };
+        let waiter_info =
+            WaiterInfo { entry, ticket: self.ticket, lead: None, previous: None, suspect };
         let token = self.token.clone();
         let op = Op::Acquire {
             key: lock(),
@@ -27,7 +28,7 @@ impl Person {
             policy: POLICY,
             ttl: ttl(10_000),
             proposal: None,
-            place: Some(place),
+            waiter_info: Some(waiter_info),
         };
         let reply = node.ask(&op).unwrap();
         if let Reply::Queued { ticket, .. } = reply {

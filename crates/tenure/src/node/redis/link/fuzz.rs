@@ -64,7 +64,7 @@ fn ops() -> Vec<Op> {
         policy: Default::default(),
         ttl,
         proposal,
-        place: None,
+        waiter_info: None,
     };
     let renewal = RenewRequest {
         key: key(),

@@ -9,7 +9,9 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use bytes::BytesMut;
-use tenure_core::{Channel, LockKey, Op, Place, Timestamp, Token, script::Answer, topology::Slot};
+use tenure_core::{
+    Channel, LockKey, Op, Timestamp, Token, WaiterInfo, script::Answer, topology::Slot,
+};
 
 use super::{
     Expected, LinkEvent, Notice, OpenLink, Session,
@@ -75,9 +77,9 @@ fn next_command(in_flight: &mut InFlight) -> Option<&mut PubSubCommand> {
 
 impl OpenLink<'_> {
     /// Adds the waiter's place on this connection to its op, if the server notifies waiters.
-    pub(super) fn give_place(&mut self, request: &mut Request) {
+    pub(super) fn add_waiter_info(&mut self, request: &mut Request) {
         let RequestFields { op, waiter, route, .. } = &mut **request;
-        let Op::Acquire { key, token, place, .. } = op else { return };
+        let Op::Acquire { key, token, waiter_info, .. } = op else { return };
         let Some((waiter, context)) = waiter else { return };
         let slot = self.slot_of(Some(key));
         let is_needed = route.slot_channel == SlotChannel::Needed || context.ticket.is_some();
@@ -85,15 +87,15 @@ impl OpenLink<'_> {
             || self.session.notifications.channels.get(slot).is_none();
         if !is_needed && lacks_channel {
             route.slot_channel = SlotChannel::Omitted;
-            *place = None;
+            *waiter_info = None;
             return;
         }
         route.slot_channel = SlotChannel::Needed;
         let channel =
             if self.link.facts.notifications().is_usable() { self.listen(slot) } else { None };
-        *place = channel.map(|channel| waiter.place_on(channel, context));
-        if let Some(place) = place {
-            self.link.notify(Notice::Placed(token.clone(), place.entry.clone()));
+        *waiter_info = channel.map(|channel| waiter.info_on(channel, context));
+        if let Some(waiter_info) = waiter_info {
+            self.link.notify(Notice::Placed(token.clone(), waiter_info.entry.clone()));
         }
     }
 
@@ -112,12 +114,17 @@ impl OpenLink<'_> {
     }
 
     /// Records that the server has queued a waiter.
-    pub(super) fn handle_queued(&mut self, key: &LockKey, token: &Token, place: &Place) {
+    pub(super) fn handle_queued(&mut self, key: &LockKey, token: &Token, waiter_info: &WaiterInfo) {
         self.session.notifications.queued_for = Some(key.clone());
         // The slot came to this server between the subscription and the script.
         if self.session.notifications.listener.is_none()
             && self.is_cluster()
-            && self.session.notifications.channels.named(place.entry.channel.as_bytes()).is_none()
+            && self
+                .session
+                .notifications
+                .channels
+                .named(waiter_info.entry.channel.as_bytes())
+                .is_none()
         {
             self.link.notify(Notice::WakeWaiter(token.as_str().into()));
         }

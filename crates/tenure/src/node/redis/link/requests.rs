@@ -95,7 +95,7 @@ impl OpenLink<'_> {
                 held.push_back(request);
                 continue;
             }
-            self.give_place(&mut request);
+            self.add_waiter_info(&mut request);
             let is_shared = may_batch && request.may_share_script();
             let slot = if is_shared { self.slot_of(request.op.first_key()) } else { None };
             let batch = if is_shared { forming.batch_for(&request, slot) } else { None };
@@ -306,8 +306,11 @@ impl OpenLink<'_> {
                 let error = self.link.server.error(NodeErrorKind::Disconnected);
                 return self.link.fail(request, error.maybe_applied());
             }
-            (Reply::Queued { .. }, Op::Acquire { key, token, place: Some(place), .. }) => {
-                self.handle_queued(key, token, place);
+            (
+                Reply::Queued { .. },
+                Op::Acquire { key, token, waiter_info: Some(waiter_info), .. },
+            ) => {
+                self.handle_queued(key, token, waiter_info);
             }
             _ => {}
         }

@@ -148,7 +148,14 @@ fn ttl() -> Ttl {
 
 fn acquire(name: &str) -> Op {
     let policy = tenure_core::Policy::default();
-    Op::Acquire { key: key(name), token: token(), policy, ttl: ttl(), proposal: None, place: None }
+    Op::Acquire {
+        key: key(name),
+        token: token(),
+        policy,
+        ttl: ttl(),
+        proposal: None,
+        waiter_info: None,
+    }
 }
 
 fn release(name: &str) -> Op {

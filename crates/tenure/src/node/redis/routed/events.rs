@@ -31,10 +31,10 @@ impl RedisNode {
                 self.dispatch(request);
             }
             LinkEvent::Answered(request, reply) => {
-                if let Some((waiter, place)) = request.place()
+                if let Some((waiter, waiter_info)) = request.waiter_info()
                     && matches!(reply, Reply::Queued { .. })
                 {
-                    waiter.record_queued(place);
+                    waiter.record_queued(waiter_info);
                 }
                 request.answer(Ok(reply));
             }
@@ -132,7 +132,7 @@ impl RedisNode {
 
 /// Tells the waiter of a refused request that its entry has not reached the queue.
 fn forget_place(request: &Request) {
-    if let Some((waiter, _)) = request.place()
+    if let Some((waiter, _)) = request.waiter_info()
         && !request.route.may_have_run
     {
         waiter.record_refused();
