@@ -166,7 +166,7 @@ pub struct WaiterInfo {
     pub ticket: Option<Ticket>,
     /// The time by which it is placed before now: how long it has waited in its client, plus its
     /// head start. It counts only without a ticket.
-    pub lead: Option<Duration>,
+    pub backdate: Option<Duration>,
     /// Its entry from an earlier connection.
     pub previous: Option<Entry>,
     /// The channel whose last grant was neither renewed nor confirmed in time. Its waiters are
@@ -176,12 +176,12 @@ pub struct WaiterInfo {
 
 impl WaiterInfo {
     /// The lead that a node gets: at least a microsecond, and no more than Lua subtracts exactly.
-    pub(crate) fn lead_us(&self) -> Option<u64> {
+    pub(crate) fn backdate_us(&self) -> Option<u64> {
         if self.ticket.is_some() {
             return None;
         }
-        let lead = self.lead?;
-        Some(u64::try_from(lead.as_micros()).unwrap_or(u64::MAX).clamp(1, FIRST_TICKET))
+        let backdate = self.backdate?;
+        Some(u64::try_from(backdate.as_micros()).unwrap_or(u64::MAX).clamp(1, FIRST_TICKET))
     }
 }
 

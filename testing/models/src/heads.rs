@@ -182,7 +182,7 @@ impl HeadsModel<'_> {
         }
         let ticket = state.waiters[who].ticket.and_then(Ticket::new);
         let waiter_info =
-            WaiterInfo { entry: entry(who), ticket, lead: None, previous: None, suspect: None };
+            WaiterInfo { entry: entry(who), ticket, backdate: None, previous: None, suspect: None };
         let before = members(state.row.queue.as_ref()).clone();
         state.waiters[who].due = None;
         match self.apply(state, &acquire(self.token(who), Some(waiter_info))) {

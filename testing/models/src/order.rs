@@ -319,13 +319,13 @@ fn print(state: &OrderState) -> Fingerprint {
 }
 
 fn acquire(token: Token, who: usize, known: Option<Ticket>, claim: Claim) -> Op {
-    let (ticket, lead) = match claim {
+    let (ticket, backdate) = match claim {
         Claim::Nothing => (known, None),
         Claim::HeadStart => (None, Some(Duration::from_millis(SHORT_HOLD_MS))),
         Claim::LowestTicket => (Ticket::new(0), None),
     };
     let waiter_info =
-        Some(WaiterInfo { entry: entry(who), ticket, lead, previous: None, suspect: None });
+        Some(WaiterInfo { entry: entry(who), ticket, backdate, previous: None, suspect: None });
     Op::Acquire {
         key: key(),
         token,

@@ -331,8 +331,8 @@ impl PooledState {
     fn acquire(&self, who: usize) -> Op {
         let waiter_info = (who == WAITER).then(|| {
             let entry = Entry { channel: Channel::named("c:2"), grant_ttl: ttl(self.grant_ms()) };
-            let lead = self.waiter.is_backdated.then(|| Duration::from_millis(2 * LEASE_MS));
-            WaiterInfo { entry, ticket: None, lead, previous: None, suspect: None }
+            let backdate = self.waiter.is_backdated.then(|| Duration::from_millis(2 * LEASE_MS));
+            WaiterInfo { entry, ticket: None, backdate, previous: None, suspect: None }
         });
         let ttl = ttl(LEASE_MS);
         Op::Acquire {

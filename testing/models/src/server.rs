@@ -112,7 +112,7 @@ impl Model {
                 let waiter_info = WaiterInfo {
                     entry: self.names.entry(line(epoch)),
                     ticket: brought.map(ticket),
-                    lead: None,
+                    backdate: None,
                     previous: previous.map(|epoch| self.names.entry(line(epoch))),
                     suspect: suspect.map(|suspect| self.names.channel(suspect).clone()),
                 };

@@ -31,11 +31,16 @@ impl Row {
         mark % 10 >= OVERLOADED && ends.abs_diff(wall_ms(at)) <= millis(MAX_SPREAD)
     }
 
-    /// The ticket of a caller that has none. `lead_us` is the time by which its client has placed
+    /// The ticket of a caller that has none. `backdate_us` is the time by which its client has placed
     /// it before now.
-    pub(super) fn new_ticket(&mut self, at: NodeTime, token: &Token, lead_us: Option<u64>) -> u64 {
+    pub(super) fn new_ticket(
+        &mut self,
+        at: NodeTime,
+        token: &Token,
+        backdate_us: Option<u64>,
+    ) -> u64 {
         let spread_ms = self.spread_ms(at).filter(|_| !is_patient(token.as_bytes()));
-        let placed = lead_us.map(|lead_us| at.wall_us.saturating_sub(lead_us));
+        let placed = backdate_us.map(|backdate_us| at.wall_us.saturating_sub(backdate_us));
         // The next turn of other libraries may be two seconds ahead.
         let last = self.entries().rfind(|(_, member)| member != OTHERS.as_bytes()).cloned();
         let drawn = match (spread_ms, placed) {

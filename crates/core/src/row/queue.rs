@@ -148,7 +148,7 @@ impl Row {
         let moved = previous.filter(|previous| *previous != member);
         let moved = moved.and_then(|previous| self.remove(&previous));
         let known = [old, moved, waiter_info.ticket.map(Ticket::get)].into_iter().flatten().min();
-        let score = known.unwrap_or_else(|| self.new_ticket(at, token, waiter_info.lead_us()));
+        let score = known.unwrap_or_else(|| self.new_ticket(at, token, waiter_info.backdate_us()));
         // Another program may have written any score, and an entry must not look like a tombstone.
         let ticket = Ticket::new(score).unwrap_or(Ticket::LAST);
         // A waiter that has missed a reply may not know its ticket, and still answers a question.

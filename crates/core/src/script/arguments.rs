@@ -64,7 +64,7 @@ pub(super) fn of_op(op: &Op, proves_rights: bool, add: WordSink<'_>) {
             let waiter_info = waiter_info.as_ref();
             let ticket =
                 waiter_info.and_then(|waiter_info| Some(Number(waiter_info.ticket?.get())));
-            let lead = waiter_info.and_then(WaiterInfo::lead_us).map(Negative);
+            let backdate = waiter_info.and_then(WaiterInfo::backdate_us).map(Negative);
             let suspect = waiter_info.and_then(|waiter_info| waiter_info.suspect.as_ref());
             add(without_empty_end(&[
                 token.into(),
@@ -73,7 +73,7 @@ pub(super) fn of_op(op: &Op, proves_rights: bool, add: WordSink<'_>) {
                 waiter_info.map(|waiter_info| Member(&waiter_info.entry, token)).into(),
                 proposal.as_ref().into(),
                 policy.other_libraries.into(),
-                ticket.or(lead).into(),
+                ticket.or(backdate).into(),
                 waiter_info
                     .and_then(|waiter_info| Some(Member(waiter_info.previous.as_ref()?, token)))
                     .into(),

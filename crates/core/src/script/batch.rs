@@ -171,7 +171,7 @@ fn split(op: &Op) -> Option<(Shared<'_>, Member<'_>)> {
                 Some(WaiterInfo {
                     entry,
                     ticket: None,
-                    lead: None,
+                    backdate: None,
                     previous: None,
                     suspect: None,
                 }) => Some(entry),

@@ -101,7 +101,8 @@ mod tests {
         let entry = entry(connection);
         let previous = entries.to_replace(&entry).cloned();
         entries.record_sent(entry.clone());
-        let waiter_info = WaiterInfo { entry, ticket: None, lead: None, previous, suspect: None };
+        let waiter_info =
+            WaiterInfo { entry, ticket: None, backdate: None, previous, suspect: None };
         entries.record_queued(&waiter_info);
         waiter_info.previous
     }

@@ -69,8 +69,8 @@ impl QueueWaiter {
     pub(super) fn info_on(&self, channel: Channel, context: &RetryContext) -> WaiterInfo {
         let entry = Entry { channel, grant_ttl: self.grant_ttl };
         let previous = self.entries.borrow().to_replace(&entry).cloned();
-        let RetryContext { ticket, lead, suspect } = context.clone();
-        WaiterInfo { entry, ticket, lead, previous, suspect }
+        let RetryContext { ticket, backdate, suspect } = context.clone();
+        WaiterInfo { entry, ticket, backdate, previous, suspect }
     }
 
     /// Records that a request has gone out with this entry.
@@ -183,7 +183,7 @@ pub(crate) struct Residue {
 pub(crate) struct RetryContext {
     pub(crate) ticket: Option<Ticket>,
     /// Without a ticket: how long before now the waiter belongs in the queue.
-    pub(crate) lead: Option<Duration>,
+    pub(crate) backdate: Option<Duration>,
     pub(crate) suspect: Option<Channel>,
 }
 

@@ -58,7 +58,7 @@ impl Requests {
         let waiter_info = WaiterInfo {
             entry: entry.clone(),
             ticket: None,
-            lead: None,
+            backdate: None,
             previous: None,
             suspect: None,
         };

@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use super::head_starts::{HeadStarts, lead_in};
+use super::head_starts::{HeadStarts, backdate_in};
 use crate::{Received, Value};
 
 /// A waiter may change its token between two requests, and keeps its place by its ticket. If its
@@ -21,7 +21,7 @@ pub(super) struct Arrivals {
     /// When each request was received. Its index is its place in the order.
     requests: Vec<Duration>,
     /// By how much a request has backdated its ticket, by its place.
-    leads: BTreeMap<usize, Duration>,
+    backdates: BTreeMap<usize, Duration>,
     head_starts: HeadStarts,
 }
 
@@ -48,10 +48,10 @@ impl Arrivals {
     /// count. Its call began at `began`, so a head start cannot pass for such a wait.
     pub(super) fn has_waited_longer(&self, other: usize, began: Duration, waiter: &[u8]) -> bool {
         let Some(order) = self.order_of(waiter) else { return false };
-        let lead = |order| self.leads.get(&order).copied().unwrap_or_default();
-        let arrival = |order: usize| self.requests[order].saturating_sub(lead(order));
+        let backdate = |order| self.backdates.get(&order).copied().unwrap_or_default();
+        let arrival = |order: usize| self.requests[order].saturating_sub(backdate(order));
         // The client measures a wait, and the server subtracts it. Each clock errs by up to 500 ppm.
-        let drift = (lead(other) + lead(order)) / 1_000;
+        let drift = (backdate(other) + backdate(order)) / 1_000;
         arrival(other).max(began) < arrival(order) + drift
     }
 
@@ -68,7 +68,7 @@ impl Arrivals {
             self.requests.push(command.at);
             let order = self.add(&command.keys[0], token, shown, ticket_in(&command.reply));
             if order == self.requests.len() - 1 {
-                self.leads.extend(lead_in(command).map(|lead| (order, lead)));
+                self.backdates.extend(backdate_in(command).map(|backdate| (order, backdate)));
                 self.head_starts.record_acquisition(
                     command,
                     &command.keys[0],
@@ -148,7 +148,7 @@ mod tests {
         let mut arrivals = Arrivals { requests: vec![ms(50), ms(60)], ..Arrivals::default() };
         arrivals.tokens.insert(b"a".to_vec(), 0);
         assert!(!arrivals.has_waited_longer(1, ms(40), b"a"));
-        arrivals.leads.insert(1, ms(20));
+        arrivals.backdates.insert(1, ms(20));
         assert!(arrivals.has_waited_longer(1, ms(40), b"a"));
         assert!(!arrivals.has_waited_longer(1, ms(55), b"a"));
     }

@@ -64,7 +64,7 @@ impl HeadStarts {
         let overload = self.misses.get(key).filter(|misses| misses.count >= LEAST_MISSES);
         let spread = overload.and_then(|it| spread_in(reply, it.longest_wait));
         let drawn = spread.map(|it| SPREADS * it.min(MAX_SPREAD));
-        let longest = lead_in(command).or(drawn);
+        let longest = backdate_in(command).or(drawn);
         if let Some(longest) = longest {
             let reach = command.at.saturating_sub(longest + ROUNDING);
             self.all.push(HeadStart { key: key.to_vec(), order, reach });
@@ -78,7 +78,7 @@ impl HeadStarts {
     }
 }
 
-pub(super) fn lead_in(acquisition: &Received) -> Option<Duration> {
+pub(super) fn backdate_in(acquisition: &Received) -> Option<Duration> {
     let digits = acquisition.arguments.get(7)?.strip_prefix(b"-")?;
     str::from_utf8(digits).ok()?.parse().ok().map(Duration::from_micros)
 }

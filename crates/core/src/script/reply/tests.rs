@@ -50,7 +50,7 @@ fn proposing() -> Op {
 fn waiting() -> Op {
     let entry = Entry { channel: crate::Channel::new(7), grant_ttl: ttl() };
     let waiter_info =
-        Some(WaiterInfo { entry, ticket: None, lead: None, previous: None, suspect: None });
+        Some(WaiterInfo { entry, ticket: None, backdate: None, previous: None, suspect: None });
     Op::Acquire {
         key: key(),
         token: token(),

@@ -32,7 +32,7 @@ fn acquisitions() -> impl Strategy<Value = Vec<Op>> {
         let waiter_info = entry.map(|entry| WaiterInfo {
             entry,
             ticket: None,
-            lead: None,
+            backdate: None,
             previous: None,
             suspect: None,
         });

@@ -33,7 +33,7 @@ fn acquire() -> impl Strategy<Value = Op> {
         (queue::entry(), weighted(RARE, queue::ticket())).prop_map(|(entry, ticket)| WaiterInfo {
             entry,
             ticket: ticket.and_then(wire::ticket),
-            lead: None,
+            backdate: None,
             previous: None,
             suspect: None,
         });

@@ -53,14 +53,14 @@ fn entry() -> impl Strategy<Value = Entry> {
 }
 
 fn acquire() -> impl Strategy<Value = Op> {
-    let lead = prop_oneof![
+    let backdate = prop_oneof![
         6 => (0..3_000_000_u64).prop_map(Duration::from_micros),
         1 => select(vec![Duration::ZERO, Duration::MAX]),
     ];
-    let waiter_info = (entry(), weighted(0.1, queue::ticket()), weighted(0.3, lead)).prop_map(
-        |(entry, ticket, lead)| {
+    let waiter_info = (entry(), weighted(0.1, queue::ticket()), weighted(0.3, backdate)).prop_map(
+        |(entry, ticket, backdate)| {
             let ticket = ticket.and_then(wire::ticket);
-            WaiterInfo { entry, ticket, lead, previous: None, suspect: None }
+            WaiterInfo { entry, ticket, backdate, previous: None, suspect: None }
         },
     );
     (token(), weighted(0.05, fencing_token()), waiter_info).prop_map(

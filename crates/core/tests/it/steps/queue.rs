@@ -131,7 +131,7 @@ pub(super) fn waiter_info() -> impl Strategy<Value = WaiterInfo> {
         |(entry, ticket, previous, suspect)| WaiterInfo {
             entry,
             ticket: ticket.and_then(wire::ticket),
-            lead: None,
+            backdate: None,
             previous,
             suspect,
         },

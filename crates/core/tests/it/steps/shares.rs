@@ -63,7 +63,7 @@ fn usual_place() -> impl Strategy<Value = WaiterInfo> {
     (queue::entry(), suspect).prop_map(|(entry, suspect)| WaiterInfo {
         entry,
         ticket: None,
-        lead: None,
+        backdate: None,
         previous: None,
         suspect,
     })

@@ -96,7 +96,13 @@ fn queue(members: &[(u64, Vec<u8>)], pttl: i64) -> Seen {
 
 /// Alice joins over connection 0, for the first time.
 fn first_time() -> WaiterInfo {
-    WaiterInfo { entry: entry(live(0)), ticket: None, lead: None, previous: None, suspect: None }
+    WaiterInfo {
+        entry: entry(live(0)),
+        ticket: None,
+        backdate: None,
+        previous: None,
+        suspect: None,
+    }
 }
 
 /// Alice comes back with a ticket.

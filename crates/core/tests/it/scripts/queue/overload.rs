@@ -75,8 +75,9 @@ const fn ahead(ms: u64) -> u64 {
     (NOW_MS - ms) * 1_000
 }
 
-fn join_as(newcomer: &Token, lead_us: Option<u64>) -> Op {
-    let mut op = join(WaiterInfo { lead: lead_us.map(Duration::from_micros), ..first_time() });
+fn join_as(newcomer: &Token, backdate_us: Option<u64>) -> Op {
+    let mut op =
+        join(WaiterInfo { backdate: backdate_us.map(Duration::from_micros), ..first_time() });
     if let Op::Acquire { token, .. } = &mut op {
         *token = newcomer.clone();
     }

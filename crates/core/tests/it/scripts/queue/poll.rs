@@ -84,7 +84,7 @@ fn a_broken_lock_affects_no_other_lock_of_a_poll() {
             };
             node.ask(&take(theirs(), None)).unwrap();
             let waiter_info =
-                WaiterInfo { entry, ticket: None, lead: None, previous: None, suspect: None };
+                WaiterInfo { entry, ticket: None, backdate: None, previous: None, suspect: None };
             assert!(matches!(node.ask(&take(token, Some(waiter_info))), Ok(Reply::Queued { .. })));
             expected.push(PollAnswer::Go);
             match i % 4 {

@@ -20,7 +20,7 @@ impl Person {
     fn come(&mut self, node: &mut Node, suspect: Option<Channel>) -> Reply {
         let entry = entry(live(self.connection));
         let waiter_info =
-            WaiterInfo { entry, ticket: self.ticket, lead: None, previous: None, suspect };
+            WaiterInfo { entry, ticket: self.ticket, backdate: None, previous: None, suspect };
         let token = self.token.clone();
         let op = Op::Acquire {
             key: lock(),
