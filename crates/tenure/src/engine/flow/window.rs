@@ -35,7 +35,7 @@ pub(super) struct Window {
     last_answer: Cell<Timestamp>,
     last_prompt_answer: Cell<Timestamp>,
     /// The first one enters when there is room, and wakes the next.
-    waiting: RefCell<BTreeMap<Place, Option<Waker>>>,
+    waiting: RefCell<BTreeMap<OrderKey, Option<Waker>>>,
     next_number: Cell<u64>,
 }
 
@@ -49,13 +49,13 @@ pub(in crate::engine) enum Priority {
     Normal,
 }
 
-type Place = (Priority, u64);
+type OrderKey = (Priority, u64);
 
 /// Room for one request, or a place among those that wait for room, until it is dropped.
 #[derive(Debug)]
 pub(in crate::engine) struct Reservation {
     flow: Rc<Flow>,
-    waits_at: Option<Place>,
+    waits_at: Option<OrderKey>,
     /// The requests in flight when this one entered, itself included.
     depth: usize,
     epoch: u32,
@@ -81,13 +81,17 @@ impl Window {
     }
 
     /// Waits until this place is the first, and the condition holds.
-    fn until_first(&self, place: Place, condition: impl Fn() -> bool) -> impl Future<Output = ()> {
+    fn until_first(
+        &self,
+        order_key: OrderKey,
+        condition: impl Fn() -> bool,
+    ) -> impl Future<Output = ()> {
         poll_fn(move |cx| {
             let mut waiting = self.waiting.borrow_mut();
-            if waiting.keys().next() == Some(&place) && condition() {
+            if waiting.keys().next() == Some(&order_key) && condition() {
                 return Poll::Ready(());
             }
-            waiting.insert(place, Some(cx.waker().clone()));
+            waiting.insert(order_key, Some(cx.waker().clone()));
             Poll::Pending
         })
     }
@@ -107,9 +111,9 @@ impl Flow {
         if priority != Priority::Urgent
             && !(window.has_room() && window.waiting.borrow().is_empty())
         {
-            let place = (priority, window.next_number.replace(window.next_number.get() + 1));
-            window.waiting.borrow_mut().insert(place, None);
-            waits_at = Some(place);
+            let order_key = (priority, window.next_number.replace(window.next_number.get() + 1));
+            window.waiting.borrow_mut().insert(order_key, None);
+            waits_at = Some(order_key);
         }
         let mut reservation =
             Reservation { flow: self, waits_at, depth: 0, epoch: 0, is_probe: false };
@@ -134,14 +138,14 @@ impl Reservation {
     /// The requests in flight may be stuck elsewhere than in the server's queue, for example at a
     /// slot that is being migrated. If they are late, the first waiting request is sent as a probe.
     pub(in crate::engine) async fn enter(&mut self, timers: &Rc<Timers>) {
-        let Some(place) = self.waits_at else { return };
+        let Some(order_key) = self.waits_at else { return };
         let window = &self.flow.window;
-        window.until_first(place, || true).await;
-        let room = window.until_first(place, || window.has_room());
+        window.until_first(order_key, || true).await;
+        let room = window.until_first(order_key, || window.has_room());
         let round_trip = window.fastest.get().min(ROUTE_CHANGE);
         self.is_probe =
             timers.timeout_at(clock::now() + 2 * round_trip + MAX_QUEUEING, room).await.is_none();
-        window.waiting.borrow_mut().remove(&place);
+        window.waiting.borrow_mut().remove(&order_key);
         self.occupy();
         self.flow.window.wake_first();
     }
@@ -202,8 +206,8 @@ impl Reservation {
 
 impl Drop for Reservation {
     fn drop(&mut self) {
-        if let Some(place) = self.waits_at {
-            self.flow.window.waiting.borrow_mut().remove(&place);
+        if let Some(order_key) = self.waits_at {
+            self.flow.window.waiting.borrow_mut().remove(&order_key);
         } else if self.epoch == self.flow.window.epoch.get() {
             self.flow.window.in_flight.update(|count| count - 1);
         }

@@ -6,7 +6,7 @@ use tenure_core::{Reply, topology::Redirection};
 
 use super::{
     Destination, RedisNode,
-    links::Place,
+    links::LinkTarget,
     redirect::{self, Detour},
 };
 use crate::{
@@ -112,7 +112,7 @@ impl RedisNode {
             Detour::Target(target) => {
                 request.route.is_asking = true;
                 let is_acknowledged = self.destination_of(&request.op).is_acknowledged;
-                self.link_at(Place::of(&target, &self.address), is_acknowledged).send(request);
+                self.link_at(LinkTarget::of(&target, &self.address), is_acknowledged).send(request);
             }
             Detour::Fail(error) => request.answer(Err(error)),
         }

@@ -19,13 +19,13 @@ use crate::{
 
 /// Where a link leads.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Place {
+pub(super) enum LinkTarget {
     /// To the address of one server that the user has written.
     Address,
     Announced(HostPort),
 }
 
-impl Place {
+impl LinkTarget {
     pub(super) fn of(server: &HostPort, address: &ServerAddress) -> Self {
         let is_address = matches!(address.topology, Topology::Single) && address.is_at(server);
         if is_address { Self::Address } else { Self::Announced(server.clone()) }
@@ -35,7 +35,7 @@ impl Place {
 #[derive(Debug, Default)]
 pub(super) struct Links {
     /// By place, and by whether the link waits for replicas.
-    open: RefCell<BTreeMap<(Place, bool), Rc<LinkHandle>>>,
+    open: RefCell<BTreeMap<(LinkTarget, bool), Rc<LinkHandle>>>,
     next_id: Cell<u64>,
 }
 
@@ -43,15 +43,16 @@ impl Links {
     /// The link to a place. If there is none, `open` creates it.
     pub(super) fn get_or_open(
         &self,
-        place: Place,
+        link_target: LinkTarget,
         is_acknowledged: bool,
-        open: impl FnOnce(LinkId, &Place) -> Rc<LinkHandle>,
+        open: impl FnOnce(LinkId, &LinkTarget) -> Rc<LinkHandle>,
     ) -> Rc<LinkHandle> {
         let mut links = self.open.borrow_mut();
-        let link = links.entry((place, is_acknowledged)).or_insert_with_key(|(place, _)| {
-            let id = self.next_id.replace(self.next_id.get() + 1);
-            open(LinkId(id), place)
-        });
+        let link =
+            links.entry((link_target, is_acknowledged)).or_insert_with_key(|(link_target, _)| {
+                let id = self.next_id.replace(self.next_id.get() + 1);
+                open(LinkId(id), link_target)
+            });
         Rc::clone(link)
     }
 
@@ -67,25 +68,25 @@ impl Links {
     /// not wait for replicas, which may be idle while the other one renews.
     pub(super) fn abort_data_beside(&self, id: LinkId) {
         let links = self.open.borrow();
-        if let Some(((place, _), _)) = links.iter().find(|(_, link)| link.id == id)
-            && let Some(link) = links.get(&(place.clone(), false))
+        if let Some(((link_target, _), _)) = links.iter().find(|(_, link)| link.id == id)
+            && let Some(link) = links.get(&(link_target.clone(), false))
         {
             link.data.abort();
         }
     }
 
     /// Ends the links to places that are not needed. Returns the names of the primaries among them.
-    pub(super) fn retire(&self, is_needed: impl Fn(&Place) -> bool) -> Vec<Arc<str>> {
+    pub(super) fn retire(&self, is_needed: impl Fn(&LinkTarget) -> bool) -> Vec<Arc<str>> {
         let mut names = Vec::new();
-        self.open.borrow_mut().retain(|(place, is_acknowledged), link| {
-            if is_needed(place) {
+        self.open.borrow_mut().retain(|(link_target, is_acknowledged), link| {
+            if is_needed(link_target) {
                 return true;
             }
             link.command(LinkCommand::Retire);
             link.data.abort();
             task::spawn(hang_up_later(Rc::clone(link)));
             // The user's address may only be another name of a primary.
-            if !is_acknowledged && *place != Place::Address {
+            if !is_acknowledged && *link_target != LinkTarget::Address {
                 names.push(Arc::clone(&link.server.name));
             }
             false

@@ -45,7 +45,7 @@ use tokio::sync::Notify;
 
 use self::{
     held_back::HeldBack,
-    links::{Links, Place},
+    links::{LinkTarget, Links},
     table::{Change, RoutingTable},
 };
 use super::{
@@ -173,24 +173,31 @@ impl RedisNode {
 
     /// The link to the owner of a slot; `None` until an owner is known.
     fn link_to(&self, destination: Destination) -> Option<Rc<LinkHandle>> {
-        let place = self.table.place_of(destination.slot, &self.address)?;
-        Some(self.link_at(place, destination.is_acknowledged))
+        let link_target = self.table.link_target_of(destination.slot, &self.address)?;
+        Some(self.link_at(link_target, destination.is_acknowledged))
     }
 
     /// The link to a place. A new one connects when it gets a request or a watch.
-    fn link_at(&self, place: Place, is_acknowledged: bool) -> Rc<LinkHandle> {
-        self.links.get_or_open(place, is_acknowledged, |id: LinkId, place: &Place| {
-            let address = match place {
-                Place::Address => Arc::clone(&self.address),
-                Place::Announced(server) => Arc::new(self.address.at(server, self.table.source())),
-            };
-            let server = Server::at(address);
-            let link = LinkHandle::new(id, server, &self.context, &self.directory, is_acknowledged);
-            if let Some(node) = self.me.upgrade() {
-                task::spawn(node.run_link(Rc::clone(&link)));
-            }
-            link
-        })
+    fn link_at(&self, link_target: LinkTarget, is_acknowledged: bool) -> Rc<LinkHandle> {
+        self.links.get_or_open(
+            link_target,
+            is_acknowledged,
+            |id: LinkId, link_target: &LinkTarget| {
+                let address = match link_target {
+                    LinkTarget::Address => Arc::clone(&self.address),
+                    LinkTarget::Announced(server) => {
+                        Arc::new(self.address.at(server, self.table.source()))
+                    }
+                };
+                let server = Server::at(address);
+                let link =
+                    LinkHandle::new(id, server, &self.context, &self.directory, is_acknowledged);
+                if let Some(node) = self.me.upgrade() {
+                    task::spawn(node.run_link(Rc::clone(&link)));
+                }
+                link
+            },
+        )
     }
 
     /// Sends a request to the server that has its lock now.
@@ -275,7 +282,8 @@ impl RedisNode {
     /// Lets requests, waiters and leases follow the locks that have moved.
     fn follow_moves(&self, Change { before, after }: &Change) {
         let address = &self.address;
-        let has_moved = |slot| before.place_of(slot, address) != after.place_of(slot, address);
+        let has_moved =
+            |slot| before.link_target_of(slot, address) != after.link_target_of(slot, address);
         let mut unsent = Vec::new();
         for link in self.links.all() {
             unsent.extend(link.take_unsent());
@@ -284,7 +292,7 @@ impl RedisNode {
                 None => true,
             });
         }
-        for name in self.links.retire(|place| after.has_locks_at(place, address)) {
+        for name in self.links.retire(|link_target| after.has_locks_at(link_target, address)) {
             event::primary_replaced(&self.name, &name);
         }
         unsent.extend(self.held_back.take());

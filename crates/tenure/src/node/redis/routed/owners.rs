@@ -2,7 +2,7 @@
 
 use tenure_core::topology::{HostPort, Slot, SlotMap};
 
-use super::links::Place;
+use super::links::LinkTarget;
 use crate::address::{ServerAddress, Topology};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,10 +18,14 @@ pub(super) enum Owners {
 
 impl Owners {
     /// Where to send a request for a slot.
-    pub(super) fn place_of(&self, slot: Option<Slot>, address: &ServerAddress) -> Option<Place> {
+    pub(super) fn link_target_of(
+        &self,
+        slot: Option<Slot>,
+        address: &ServerAddress,
+    ) -> Option<LinkTarget> {
         let owner = match self {
             Self::Unknown => return None,
-            Self::Address => return Some(Place::Address),
+            Self::Address => return Some(LinkTarget::Address),
             Self::Primary(primary) => primary,
             Self::Slots(map) => match (slot.and_then(|slot| map.owner(slot)), &address.topology) {
                 (Some(owner), _) => owner,
@@ -29,22 +33,22 @@ impl Owners {
                 (None, Topology::Cluster(seeds)) => {
                     map.nodes().first().or_else(|| seeds.first())?
                 }
-                (None, _) => return Some(Place::Address),
+                (None, _) => return Some(LinkTarget::Address),
             },
         };
-        Some(Place::of(owner, address))
+        Some(LinkTarget::of(owner, address))
     }
 
     /// Whether a link to this place is still needed.
-    pub(super) fn has_locks_at(&self, place: &Place, address: &ServerAddress) -> bool {
+    pub(super) fn has_locks_at(&self, link_target: &LinkTarget, address: &ServerAddress) -> bool {
         match self {
             // It gets the requests for slots without a known owner.
-            Self::Slots(map) if *place == Place::Address && !map.is_complete() => true,
+            Self::Slots(map) if *link_target == LinkTarget::Address && !map.is_complete() => true,
             Self::Slots(map) => {
-                let is_there = |node: &&HostPort| Place::of(node, address) == *place;
+                let is_there = |node: &&HostPort| LinkTarget::of(node, address) == *link_target;
                 map.nodes().iter().filter(is_there).any(|node| map.is_primary(node))
             }
-            _ => self.place_of(None, address).as_ref() == Some(place),
+            _ => self.link_target_of(None, address).as_ref() == Some(link_target),
         }
     }
 

@@ -7,7 +7,7 @@ use std::{
 
 use tenure_core::topology::{HostPort, Slot};
 
-use super::{links::Place, owners::Owners};
+use super::{links::LinkTarget, owners::Owners};
 use crate::{
     address::{ServerAddress, Topology},
     node::redis::directory::Finding,
@@ -45,8 +45,12 @@ impl RoutingTable {
     }
 
     /// Where to send a request for a slot; `None` until an owner is known.
-    pub(super) fn place_of(&self, slot: Option<Slot>, address: &ServerAddress) -> Option<Place> {
-        self.owners.borrow().place_of(slot, address)
+    pub(super) fn link_target_of(
+        &self,
+        slot: Option<Slot>,
+        address: &ServerAddress,
+    ) -> Option<LinkTarget> {
+        self.owners.borrow().link_target_of(slot, address)
     }
 
     pub(super) fn version(&self) -> u64 {
