@@ -23,7 +23,7 @@ static HOSTS: Mutex<Vec<Weak<bridge::Host>>> = Mutex::new(Vec::new());
 static SLOW_SHUTDOWNS: Mutex<Vec<JoinHandle<()>>> = Mutex::new(Vec::new());
 
 /// How long the end of a thread waits for its releases. A server that works answers much sooner.
-const PATIENCE: Duration = Duration::from_millis(1_500);
+const RELEASE_TIMEOUT: Duration = Duration::from_millis(1_500);
 
 /// Weak, so that it keeps the process alive only on request.
 type OnRing = ThreadsafeFunction<(), (), (), Status, false, true>;
@@ -114,7 +114,7 @@ fn end_thread(clients: &Arc<bridge::Host>) {
     let Ok(shutdown) = shutdown else { return bridge::Host::shut_down([&**clients]) };
     let is_outage = locked(&SLOW_SHUTDOWNS).iter().any(|earlier| !earlier.is_finished());
     if !is_outage {
-        _ = ended.recv_timeout(PATIENCE);
+        _ = ended.recv_timeout(RELEASE_TIMEOUT);
     }
     if ended.try_recv() == Err(mpsc::TryRecvError::Empty) {
         let mut slow = locked(&SLOW_SHUTDOWNS);

@@ -97,7 +97,7 @@ impl Sampler {
             let (keys, are_all) = self.board.lock().keys_to_read();
             let count = u32::try_from(keys.len()).unwrap_or(u32::MAX);
             let expected = usual.max(count * TIME_PER_LOCK);
-            let samples = self.read_or_report(&keys, expected + PATIENCE).await;
+            let samples = self.read_or_report(&keys, expected + SAMPLE_TIMEOUT).await;
             let ended = Instant::now();
             let took = ended - began;
             match samples {
@@ -203,7 +203,7 @@ const ROUND_PAUSE: Duration = Duration::from_millis(500);
 const JOB_PAUSE: Duration = Duration::from_secs(1);
 
 /// How much longer than the last one a round may take before the samples count as old.
-const PATIENCE: Duration = Duration::from_secs(2);
+const SAMPLE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// After a rest, a round may have many more locks than the last one. Each may take this long.
 const TIME_PER_LOCK: Duration = Duration::from_micros(100);

@@ -172,7 +172,7 @@ impl<'a> Supervisor<'a> {
         if !self.are_leases_valid() {
             return self.child.has_group() || !self.child.remaining().workers.is_empty();
         }
-        let patience = self.within_leases(LINGERING);
+        let linger_timeout = self.within_leases(LINGERING);
         let mut remaining = self.child.remaining();
         if !self.leftovers.are_stopping(&remaining, end) {
             // A Ctrl-C may just have ended the only worker that does not ignore it.
@@ -180,7 +180,9 @@ impl<'a> Supervisor<'a> {
             remaining.has_group = self.child.has_group();
         }
         let witnessed = self.child.ctrl_c_count();
-        for action in self.leftovers.decide(&remaining, end, witnessed, Moment::now(), patience) {
+        for action in
+            self.leftovers.decide(&remaining, end, witnessed, Moment::now(), linger_timeout)
+        {
             match action {
                 Action::SignalCommandGroup(signal) => self.child.signal(signal),
                 Action::Signal(process, signal) => self.child.signal_process(process, signal),

@@ -164,7 +164,7 @@ impl GuardedCall {
     /// all its keys are, and a commit's receipt is nowhere yet.
     pub(super) fn may_await_migration(&self) -> bool {
         let now = clock::now();
-        now < *self.migration_end.get_or_init(|| now + MIGRATION_PATIENCE)
+        now < *self.migration_end.get_or_init(|| now + MIGRATION_TIMEOUT)
     }
 
     pub(super) fn time_limit(&self) -> Duration {
@@ -264,7 +264,7 @@ const MAX_COMMANDS: usize = 10_000;
 const MIN_TIME_LIMIT: Duration = Duration::from_secs(5);
 
 /// As long as the lock's own requests wait for a migration. Most take milliseconds.
-const MIGRATION_PATIENCE: Duration = Duration::from_secs(2);
+const MIGRATION_TIMEOUT: Duration = Duration::from_secs(2);
 
 const SCRIPTS: &str = "read and commit need a server that runs their Lua script; at Alibaba Cloud, \
                        set script_check_enable to 0";

@@ -151,7 +151,7 @@ impl<'a> Delivery<'a> {
             Kind::Migrating | Kind::WrongNode => self.call.may_await_migration(),
             // Others may have a connection, and wait for this caller's lock.
             Kind::TooManyClients if !self.may_have_written => {
-                clock::now() < self.began + CLIENT_LIMIT_PATIENCE
+                clock::now() < self.began + CLIENT_LIMIT_TIMEOUT
             }
             _ => error.is_retryable(),
         }
@@ -200,7 +200,7 @@ impl<'a> Delivery<'a> {
 const FIRST_SILENCE_LIMIT: Duration = Duration::from_secs(1);
 
 /// Outlasts a burst of short connections.
-const CLIENT_LIMIT_PATIENCE: Duration = Duration::from_secs(1);
+const CLIENT_LIMIT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The pauses of a link, so that data returns together with the locks.
 const MIN_PAUSE: Duration = Duration::from_millis(5);

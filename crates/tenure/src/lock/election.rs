@@ -9,8 +9,8 @@ use super::{
     finish, flatten_boxed, flatten_typed,
     mode::Mode,
     observer::{self, Leader, Observer},
-    patience::Patience,
     run::unless,
+    wait_budget::WaitBudget,
 };
 use crate::{
     engine::AcquireKind,
@@ -313,14 +313,14 @@ impl Election {
         value: &str,
     ) -> Result<LockGuard, AcquireError> {
         let candidate = self.candidate(value);
-        let mut patience = Patience::begin(candidate.options.wait);
+        let mut budget = WaitBudget::begin(candidate.options.wait);
         let call = CallCount::of(&candidate);
         loop {
-            match candidate.acquire_as(AcquireKind::IfFree, patience.left()).await {
-                Err(error) if patience.outlasts(&error) => {}
+            match candidate.acquire_as(AcquireKind::IfFree, budget.left()).await {
+                Err(error) if budget.outlasts(&error) => {}
                 result => return call.settle(result)?.map_err(Missed::into_error),
             }
-            patience.pause(&candidate.engine).await;
+            budget.pause(&candidate.engine).await;
         }
     }
 }

@@ -11,7 +11,6 @@ mod observer;
 mod once;
 mod options;
 mod owner;
-mod patience;
 mod period;
 mod request;
 mod run;
@@ -22,6 +21,7 @@ mod set_acquisition;
 mod set_entries;
 mod set_guard;
 mod setters;
+mod wait_budget;
 
 use std::{fmt, time::Duration};
 

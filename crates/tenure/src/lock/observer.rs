@@ -11,7 +11,7 @@ use std::{
 
 use tenure_core::{FencingToken, Held, Holder, Timestamp};
 
-use super::{Lock, patience::sleep_until};
+use super::{Lock, wait_budget::sleep_until};
 use crate::{clock, error::InspectError};
 
 /// The leader of an [`Election`](crate::Election) in one term. See [`Observer`] for an example.

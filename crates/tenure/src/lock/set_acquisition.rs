@@ -10,10 +10,10 @@ use tenure_core::{Timestamp, Wait};
 
 use super::{
     Lock, Missed,
-    patience::{Patience, sleep_until},
     run::unless,
     set_entries::{Entry, entries},
     set_guard::LockSetGuard,
+    wait_budget::{WaitBudget, sleep_until},
 };
 use crate::{
     clock,
@@ -27,24 +27,24 @@ pub(super) async fn acquire_all(
     locks: &[Lock],
     wait: Wait,
 ) -> Result<Result<LockSetGuard, Missed>, AcquireError> {
-    let mut patience = Patience::begin(wait);
+    let mut budget = WaitBudget::begin(wait);
     let entries = entries(locks)?;
     loop {
         let mut guard = LockSetGuard::empty();
-        match acquire_each(&entries, &patience, &mut guard).await {
+        match acquire_each(&entries, &budget, &mut guard).await {
             Ok(None) => return Ok(Ok(guard.complete())),
             Ok(Some(missed)) => {
-                let waited = patience.waited();
+                let waited = budget.waited();
                 // A release that fails is repeated in the background.
                 _ = guard.release().await;
                 return Ok(Err(Missed { waited, ..missed }));
             }
-            Err(AcquireError::Lost(_)) if !patience.is_over() => drop(guard),
+            Err(AcquireError::Lost(_)) if !budget.is_over() => drop(guard),
             // The server may be gone, so the caller does not wait for the releases.
             Err(error) => return Err(error),
         }
         if let Some(first) = locks.first() {
-            patience.pause(&first.engine).await;
+            budget.pause(&first.engine).await;
         }
     }
 }
@@ -52,7 +52,7 @@ pub(super) async fn acquire_all(
 /// Adds the locks to the guard, unless another client holds one until the wait is over.
 async fn acquire_each(
     entries: &[Entry],
-    patience: &Patience,
+    budget: &WaitBudget,
     guard: &mut LockSetGuard,
 ) -> Result<Option<Missed>, AcquireError> {
     let mut at_once = 1;
@@ -60,12 +60,12 @@ async fn acquire_each(
     while guard.len() < entries.len() {
         let next: Vec<_> = entries.iter().skip(guard.len()).take(at_once).collect();
         let waits = next.len() == 1;
-        let wait = if waits { patience.left() } else { ONE_ATTEMPT };
+        let wait = if waits { budget.left() } else { ONE_ATTEMPT };
         let rank = guard.guards().filter_map(|held| held.cell().rank()).min();
-        let requests: Vec<_> = next.iter().map(|it| acquire(it, wait, patience, rank)).collect();
+        let requests: Vec<_> = next.iter().map(|it| acquire(it, wait, budget, rank)).collect();
         let lost = keep_until_lost(entries, guard, &mut postponed);
         let results = unless(join_all(requests), lost).await.map_err(AcquireError::Lost)?;
-        let is_last = waits || patience.is_over();
+        let is_last = waits || budget.is_over();
         at_once *= GROWTH;
         // Leaving this loop drops the later results, which releases their locks.
         for (entry, result) in next.into_iter().zip(results) {
@@ -117,12 +117,12 @@ async fn keep_until_lost(
 async fn acquire(
     Entry { lock, max_stall, .. }: &Entry,
     wait: Wait,
-    patience: &Patience,
+    budget: &WaitBudget,
     rank_of_set: Option<Rank>,
 ) -> Result<Result<LockGuard, Missed>, AcquireError> {
     let mut request = lock.acquire_request(AcquireKind::IfFree, wait)?;
     request.settings.max_hold = *max_stall;
-    request.deadline = patience.answer_by();
+    request.deadline = budget.answer_by();
     request.ranking.rank_of_set = rank_of_set;
     lock.ask_for_lease(request, |request, reply| Command::Acquire { request, reply }).await
 }

@@ -114,21 +114,21 @@ impl Leftovers {
     }
 
     /// Decides one check after the command has ended. Says once what follows if processes outlive
-    /// the command by more than `patience`.
+    /// the command by more than `linger_timeout`.
     pub(super) fn decide<'a>(
         &mut self,
         remaining: &'a Remaining,
         end: CommandEnd,
         witnessed_ctrl_c: u32,
         now: Moment,
-        patience: Duration,
+        linger_timeout: Duration,
     ) -> Vec<Action<'a>> {
         let mut actions = self.obey_ctrl_c(remaining, witnessed_ctrl_c);
         actions.extend(self.pass_stop_on(remaining, end));
         let is_stop = self.stops(end).next().is_some();
         let has_workers = remaining.has_group || !remaining.workers.is_empty();
         let warns_of_daemons = is_stop && !remaining.daemons.is_empty();
-        if now < *self.silent_until.get_or_insert(now + patience) {
+        if now < *self.silent_until.get_or_insert(now + linger_timeout) {
             if has_workers || warns_of_daemons {
                 actions.push(Action::Wait);
             }

@@ -121,7 +121,7 @@ fn only_the_first_ctrl_c_counts_while_the_command_runs() {
 }
 
 fn play(steps: &[Step]) {
-    let patience = Duration::from_secs(1);
+    let linger_timeout = Duration::from_secs(1);
     let mut leftovers = Leftovers::new(false, false, false);
     let mut now = Moment::since_start(Duration::ZERO);
     let mut shares_group = false;
@@ -142,10 +142,11 @@ fn play(steps: &[Step]) {
             WitnessedCtrlC => witnessed += 1,
             Die(signal) => end = Some(CommandEnd::Signal(signal)),
             Exit(status) => end = Some(CommandEnd::Status(status)),
-            Linger => now = now + patience,
+            Linger => now = now + linger_timeout,
             Check(processes, expected) => {
                 let remaining = snapshot(processes, shares_group);
-                let actions = leftovers.decide(&remaining, end.unwrap(), witnessed, now, patience);
+                let actions =
+                    leftovers.decide(&remaining, end.unwrap(), witnessed, now, linger_timeout);
                 let actions: Vec<_> = actions.iter().map(describe).collect();
                 assert_eq!(actions.join(", "), expected, "step {index}: {processes}");
             }

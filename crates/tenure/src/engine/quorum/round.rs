@@ -115,7 +115,7 @@ impl<'a> Round<'a> {
         refusers: &mut Refusers,
         max_age: Duration,
     ) -> AttemptResult {
-        let patience = self.attempt.sent() + MIN_LIMIT.max(self.time_to_reconnect());
+        let reconnect_deadline = self.attempt.sent() + MIN_LIMIT.max(self.time_to_reconnect());
         let mut split_end = None;
         loop {
             while let Some((id, fencing_token)) = self.attempt.poll_confirm() {
@@ -133,7 +133,7 @@ impl<'a> Round<'a> {
             match outcome {
                 // Waiting a moment longer tells the error about missing servers which of them work.
                 Some(Outcome::Unknown { .. })
-                    if self.open().count() > 0 && clock::now() < patience => {}
+                    if self.open().count() > 0 && clock::now() < reconnect_deadline => {}
                 Some(Outcome::Acquired(fencing_token)) => {
                     return AttemptResult::Acquired(fencing_token);
                 }
@@ -143,7 +143,7 @@ impl<'a> Round<'a> {
                 Some(Outcome::Unknown { .. } | Outcome::TooLate) => return self.unknown(),
                 None => {}
             }
-            let patience = if is_short { patience } else { Timestamp::MAX };
+            let reconnect_deadline = if is_short { reconnect_deadline } else { Timestamp::MAX };
             let mut timer = self.attempt.poll_timer().unwrap_or(Timestamp::MAX);
             if let Some(held) = self.rival()
                 && let age = refusers.record(&self.attempt)
@@ -158,13 +158,17 @@ impl<'a> Round<'a> {
                 }
                 timer = timer.min(end);
             }
-            match timers.within_limit(timer.min(patience), self.responses.recv()).await.flatten() {
+            match timers
+                .within_limit(timer.min(reconnect_deadline), self.responses.recv())
+                .await
+                .flatten()
+            {
                 Some(NodeResponse::Vote(id, answer)) => self.handle_vote(id, answer),
                 Some(NodeResponse::Confirmation(id, answer)) => {
                     self.handle_confirmation(id, answer);
                 }
                 None => {
-                    if clock::now() >= patience {
+                    if clock::now() >= reconnect_deadline {
                         self.skip_unreachable(|_| true);
                     }
                     self.attempt.handle_time(clock::now());

@@ -99,13 +99,13 @@ impl ListPass {
         let missing = Cell::new(self.protocol.quorum().needed());
         let has_majority = Notify::new();
         let open = async |opened: &OpenedNode| {
-            let patience = async {
+            let timeout = async {
                 has_majority.notified().await;
-                self.survey.timers.sleep_until(clock::now() + PATIENCE).await;
+                self.survey.timers.sleep_until(clock::now() + MINORITY_TIMEOUT).await;
             };
             let readers = tokio::select! {
                 biased;
-                () = patience => vec![Err(NodeError::new(opened.node.name(), NodeErrorKind::TimedOut))],
+                () = timeout => vec![Err(NodeError::new(opened.node.name(), NodeErrorKind::TimedOut))],
                 readers = Reader::open(&opened.backend, &self.request) => readers,
             };
             if readers.iter().all(Result::is_ok) {
@@ -232,7 +232,7 @@ const MAX_PAUSE: Duration = Duration::from_millis(1);
 
 /// How long the other voters may take to connect once a majority has, so that one which hangs
 /// delays a listing little.
-const PATIENCE: Duration = Duration::from_millis(500);
+const MINORITY_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// How often a lock is read while its state is not certain.
 const MAX_READS: usize = 4;

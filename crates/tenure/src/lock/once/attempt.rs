@@ -13,7 +13,7 @@ use crate::{
     engine::{AcquireKind, RecordRead},
     error::{AcquireError, FailedStep},
     guard::LockGuard,
-    lock::{Lock, patience::Patience, period::micros},
+    lock::{Lock, period::micros, wait_budget::WaitBudget},
 };
 
 impl Lock {
@@ -23,24 +23,24 @@ impl Lock {
         &self,
         mut call: Call<'_>,
         first: RecordRead,
-        patience: &mut Patience,
+        budget: &mut WaitBudget,
     ) -> Result<Once, AcquireError> {
         let mut read = first;
         loop {
             // An attempt that has waited until the end is followed by one that does not wait. The
             // job may have ended although the lock is still held, as during a minimum hold.
-            let is_last = patience.is_over();
-            match self.attempt(&mut call, &read, patience.left()).await {
+            let is_last = budget.is_over();
+            match self.attempt(&mut call, &read, budget.left()).await {
                 Ok(Once::Running(_)) if !is_last => {}
-                Err(error) if patience.outlasts(&error) => {}
+                Err(error) if budget.outlasts(&error) => {}
                 Ok(skipped @ (Once::Done(_) | Once::Failed(_) | Once::Running(_))) => {
                     call.warn_if_off_schedule();
                     return Ok(skipped);
                 }
                 result => return result,
             }
-            patience.pause(&self.engine).await;
-            (read, _) = self.read_patiently(call.name, patience).await?;
+            budget.pause(&self.engine).await;
+            (read, _) = self.read_patiently(call.name, budget).await?;
         }
     }
 
@@ -48,7 +48,7 @@ impl Lock {
     pub(super) async fn read_patiently(
         &self,
         name: &RecordName,
-        patience: &mut Patience,
+        budget: &mut WaitBudget,
     ) -> Result<(RecordRead, u64), AcquireError> {
         let mut waited_us = 0;
         loop {
@@ -57,10 +57,10 @@ impl Lock {
                     let began_us = read.wall_us.saturating_sub(waited_us);
                     return Ok((read, began_us));
                 }
-                Err(error) if patience.outlasts(&error) => patience.pause(&self.engine).await,
+                Err(error) if budget.outlasts(&error) => budget.pause(&self.engine).await,
                 Err(error) => return Err(error),
             }
-            waited_us = micros(patience.waited());
+            waited_us = micros(budget.waited());
         }
     }
 

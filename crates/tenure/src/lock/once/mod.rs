@@ -23,8 +23,8 @@ pub use self::{past_run::PastRun, run::PeriodRun};
 use super::{
     Lock,
     call_count::{CallCount, Ending},
-    patience::Patience,
     period::Period,
+    wait_budget::WaitBudget,
 };
 use crate::error::{AcquireError, ErrorKind, InspectError};
 
@@ -166,10 +166,10 @@ impl Lock {
 
     async fn take_turn(&self, period: &Period, longest: Duration) -> Result<Once, AcquireError> {
         let (key, name) = self.checked_job(period)?;
-        let mut patience = Patience::begin(Wait::Within(longest));
-        let (first, called_us) = self.read_patiently(&name, &mut patience).await?;
+        let mut budget = WaitBudget::begin(Wait::Within(longest));
+        let (first, called_us) = self.read_patiently(&name, &mut budget).await?;
         let call = Call::new(&key, period, &name, period.began_us(called_us));
-        Box::pin(self.settle(call, first, &mut patience)).await
+        Box::pin(self.settle(call, first, &mut budget)).await
     }
 
     /// Returns the last run that [`Lock::once`] began, in any period. Runs are remembered for a

@@ -11,8 +11,8 @@ use crate::{
     error::{AcquireError, ConfigError},
     lock::{
         Lock,
-        patience::{Patience, is_outage, sleep_until},
         period::{Interval, Period},
+        wait_budget::{WaitBudget, is_outage, sleep_until},
     },
     measured::Measured,
 };
@@ -67,8 +67,8 @@ impl Lock {
             let left = Duration::from_micros(next.scheduled_us.saturating_sub(now_us));
             let call = Call::new(&key, period, &name, latest.scheduled_us);
             if latest.scheduled_us > seen_us || has_retry_left(&call, &read, latest) {
-                let mut patience = Patience::begin(Wait::Within(left));
-                match Box::pin(self.settle(call, read, &mut patience)).await {
+                let mut budget = WaitBudget::begin(Wait::Within(left));
+                match Box::pin(self.settle(call, read, &mut budget)).await {
                     Ok(Once::Due(run)) => return Ok(run),
                     Err(error) if !is_outage(&error) => return Err(error),
                     _ => {}
@@ -85,7 +85,7 @@ impl Lock {
         &self,
         name: &RecordName,
     ) -> Result<(RecordRead, u64), AcquireError> {
-        self.read_patiently(name, &mut Patience::begin(Wait::Forever)).await
+        self.read_patiently(name, &mut WaitBudget::begin(Wait::Forever)).await
     }
 
     fn intervals_around(

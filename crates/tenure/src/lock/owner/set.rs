@@ -13,11 +13,11 @@ use crate::{
     lock::{
         LockSet, Missed,
         call_count::CallCount,
-        patience::Patience,
         run::unless,
         set_acquisition::acquire_all,
         set_entries::{Entry, entries},
         set_guard::{loss_first, with_name},
+        wait_budget::WaitBudget,
     },
 };
 
@@ -88,7 +88,7 @@ impl Owner {
         set: &LockSet,
         wait: Wait,
     ) -> Result<Result<ReentrantSetGuard, Missed>, AcquireError> {
-        let patience = Patience::begin(wait);
+        let budget = WaitBudget::begin(wait);
         let entries = entries(set.locks())?;
         // Keeps the new holds until the next round has entered them.
         let mut acquired = Vec::new();
@@ -119,13 +119,13 @@ impl Owner {
             drop(members);
             acquired.clear();
 
-            let acquisition = acquire_all(&missing, patience.left());
+            let acquisition = acquire_all(&missing, budget.left());
             let Ok(outcome) = unless(acquisition, self.until_holds_any(&missing_ids)).await else {
                 continue;
             };
             let guards = match outcome? {
                 Ok(guard) => guard.into_guards(),
-                Err(missed) => return Ok(Err(Missed { waited: patience.waited(), ..missed })),
+                Err(missed) => return Ok(Err(Missed { waited: budget.waited(), ..missed })),
             };
             for guard in guards {
                 let id = (guard.engine().id(), guard.key().clone());

@@ -54,7 +54,7 @@ use tokio::sync::{mpsc, oneshot};
 
 use self::{
     stopped::Obstacle,
-    store::{Store, patience},
+    store::{Store, busy_timeout},
     worker::{StoreRequest, StoreWork, Worker},
 };
 use super::{Backend, Link, Node, PendingReply, QueueWaiter, RetryContext, Rows, waiter::Waiters};
@@ -111,7 +111,7 @@ impl FileNode {
         let (answer, answered) = oneshot::channel();
         let started = Arc::new(AtomicBool::new(false));
         let deadline = clock::now() + limit;
-        let limit = self.timers.sleep_until(deadline + patience(&op));
+        let limit = self.timers.sleep_until(deadline + busy_timeout(&op));
         self.pending.fetch_add(1, Ordering::AcqRel);
         let request = StoreRequest { op, deadline, started: Arc::clone(&started), answer };
         if self.requests.send(StoreWork::Op(Box::new(request))).is_err() {

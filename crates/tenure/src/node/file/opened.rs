@@ -106,9 +106,9 @@ impl Opened {
     }
 
     /// Carries out one op, and syncs what a power loss must not take from it. Waits up to
-    /// `patience` for other processes.
-    pub(super) fn apply(&mut self, op: &Op, patience: Duration) -> Result<Reply, Fault> {
-        self.connection.busy_timeout(patience)?;
+    /// `busy_timeout` for other processes.
+    pub(super) fn apply(&mut self, op: &Op, busy_timeout: Duration) -> Result<Reply, Fault> {
+        self.connection.busy_timeout(busy_timeout)?;
         let mut fencing_tokens = match self.fencing_tokens {
             Some(fencing_tokens) => fencing_tokens,
             None => self.enter_boot()?,

@@ -55,7 +55,7 @@ impl Store {
     /// Carries out one op in a transaction. While others are busy, it retries until the deadline,
     /// or longer for some ops unless a stopped process holds the file.
     pub(super) fn apply(&mut self, mut op: Op, deadline: Timestamp) -> Result<Reply, NodeError> {
-        let last = deadline + patience(&op);
+        let last = deadline + busy_timeout(&op);
         let mut pauses = pauses(&op);
         let limit = deadline.since(clock::now());
         let mut kept = None;
@@ -186,7 +186,7 @@ fn unopened(name: &Arc<str>, why: Unopened) -> NodeError {
 /// How much longer than its time limit an op may take while others are busy. If a release is
 /// abandoned, all waiters must wait until the lease ends. A record waits for the disk, which its
 /// job may have kept busy. An acquisition has its caller's limit, and a renewal is repeated.
-pub(super) fn patience(op: &Op) -> Duration {
+pub(super) fn busy_timeout(op: &Op) -> Duration {
     match op {
         Op::Release { .. }
         | Op::ForceRelease(_)

@@ -137,8 +137,8 @@ impl SilenceWatch {
 /// Whether a silence has taken a quarter of the time until a deadline. Without a caller, no request
 /// would fail.
 fn is_late(since: Timestamp, deadline: Option<Timestamp>) -> bool {
-    let patience = |deadline: Timestamp| (deadline.since(since) / 4).min(MAX_PATIENCE);
-    deadline.is_none_or(|deadline| clock::now().since(since) >= patience(deadline))
+    let check_timeout = |deadline: Timestamp| (deadline.since(since) / 4).min(MAX_CHECK_TIMEOUT);
+    deadline.is_none_or(|deadline| clock::now().since(since) >= check_timeout(deadline))
 }
 
 /// Completes only if the server answers a new connection, and had time to answer the old one.
@@ -207,7 +207,7 @@ const MIN_SILENCE: Duration = Duration::from_millis(40);
 
 /// Enough for TCP to send a lost packet again. With the interval of the check, a waiter still loses
 /// less than two seconds.
-const MAX_PATIENCE: Duration = Duration::from_millis(500);
+const MAX_CHECK_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// A waiter may miss its turn for this long. For a server this is one small command per second and
 /// client, however many waiters the client has.

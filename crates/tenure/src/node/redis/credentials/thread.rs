@@ -106,14 +106,15 @@ impl CredentialThread {
     /// allows, since the server may have revoked them.
     async fn until_lease_needs(&self, last: &Credentials) {
         let began = clock::now();
-        let mut patience = LIMIT_WITH_LAST;
+        let mut provider_timeout = LIMIT_WITH_LAST;
         loop {
             let renewal = self.renewal.get();
             if clock::now() < renewal.deadline {
-                patience = patience.min(renewal.limit / 2).max(LEAST_PATIENCE);
+                provider_timeout =
+                    provider_timeout.min(renewal.limit / 2).max(MIN_PROVIDER_TIMEOUT);
             }
             let next_renewal = self.renewal_began.notified();
-            if self.timers.timeout_at(began + patience, next_renewal).await.is_none() {
+            if self.timers.timeout_at(began + provider_timeout, next_renewal).await.is_none() {
                 break;
             }
         }
@@ -209,4 +210,4 @@ const LIMIT: Duration = Duration::from_secs(10);
 const LIMIT_WITH_LAST: Duration = Duration::from_secs(1);
 
 /// What a source gets even under the shortest lease. Enough to read a file or a cached token.
-const LEAST_PATIENCE: Duration = Duration::from_millis(50);
+const MIN_PROVIDER_TIMEOUT: Duration = Duration::from_millis(50);

@@ -23,7 +23,7 @@ pub(super) const GRACE: Duration = Duration::from_millis(50);
 
 /// How long a round waits after its first answer for others to confirm it. The first request to a
 /// server has a limit of at least 500 ms.
-pub(super) const PATIENCE: Duration = Duration::from_millis(400);
+pub(super) const ROUND_TIMEOUT: Duration = Duration::from_millis(400);
 
 /// How long requests wait for a round while no source answers. Half of their usual limit.
 pub(super) const MAX_HOLD: Duration = Duration::from_secs(1);

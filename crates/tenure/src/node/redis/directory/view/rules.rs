@@ -5,7 +5,7 @@ use std::time::Duration;
 use tenure_core::{Timestamp, topology::HostPort};
 
 use super::{
-    limits::{GRACE, PATIENCE},
+    limits::{GRACE, ROUND_TIMEOUT},
     messages::{Finding, Proof, Question, Reply, Source},
     sources::Sources,
 };
@@ -68,7 +68,7 @@ pub(super) trait Rules {
 pub(super) fn wait_for_others(is_agreed: bool, sources: &Sources) -> Duration {
     let is_any_awaited = sources.awaited().next().is_some();
     if is_any_awaited {
-        return if is_agreed { GRACE } else { PATIENCE };
+        return if is_agreed { GRACE } else { ROUND_TIMEOUT };
     }
     if is_agreed { Duration::ZERO } else { GRACE }
 }

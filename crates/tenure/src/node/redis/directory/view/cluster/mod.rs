@@ -18,7 +18,7 @@ use tenure_core::{
 use self::election::Vote;
 use super::{
     known_ids::KnownIds,
-    limits::{HEAD_START, PANEL, PATIENCE},
+    limits::{HEAD_START, PANEL, ROUND_TIMEOUT},
     messages::{Finding, Proof, Question, Reply, Source},
     rules::{Reason, Rules, Verdict, most_telling, wait_for_others},
     sources::Sources,
@@ -131,7 +131,7 @@ impl ClusterRules {
         }
         // Nodes that refuse connections are gone. Silent ones may only be out of reach.
         let are_gone =
-            now.since(round.began) < PATIENCE || now.since(self.last_contact) > GIVE_UP_AFTER;
+            now.since(round.began) < ROUND_TIMEOUT || now.since(self.last_contact) > GIVE_UP_AFTER;
         seeds > 0 && tally.own.is_empty() && are_gone
     }
 

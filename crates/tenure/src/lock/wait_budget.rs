@@ -12,14 +12,14 @@ use crate::{
 };
 
 /// What is left of a wait, and the pauses before it begins again.
-pub(super) struct Patience {
+pub(super) struct WaitBudget {
     began: Timestamp,
     wait: Wait,
     deadline: Timestamp,
     backoff: Backoff,
 }
 
-impl Patience {
+impl WaitBudget {
     pub(super) fn begin(wait: Wait) -> Self {
         let began = clock::now();
         let deadline = Waiting::new(began, wait).deadline();
