@@ -5,8 +5,8 @@ use std::{sync::OnceLock, time::Duration};
 use tenure_core::{LockKey, LossReason, Shown, Timestamp, Ttl, wire};
 
 use super::{
+    colocation::{ONE_TAG, check_colocation},
     leases::{Leases, digest, invalid, refuse, unavailable},
-    placement::{ONE_TAG, check_placement},
     receipt::CommitReceipt,
 };
 use crate::{
@@ -84,7 +84,7 @@ impl GuardedCall {
             arguments.extend([name, word(words.len())]);
             arguments.extend(words);
         }
-        check_placement(&leases, &keys).await?;
+        check_colocation(&leases, &keys).await?;
         for lease in leases.all() {
             keys.extend([lease.key().as_bytes().to_vec(), wire::fence_key(lease.key())]);
         }

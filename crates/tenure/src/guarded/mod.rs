@@ -5,13 +5,13 @@
 //! [`Data`] sends the same `GuardedCall` over the engine's connections instead.
 
 mod call;
+mod colocation;
 mod command;
 mod data;
 mod delivery;
 mod guards;
 mod leases;
 mod ordered;
-mod placement;
 mod receipt;
 #[cfg(feature = "redis-1")]
 mod redis_1;

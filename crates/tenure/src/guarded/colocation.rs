@@ -6,7 +6,7 @@ use super::leases::{Leases, invalid, unavailable};
 use crate::{error::GuardError, node::KeySpace};
 
 /// Checks that one server can have all locks and these keys.
-pub(super) async fn check_placement(leases: &Leases, data: &[Vec<u8>]) -> Result<(), GuardError> {
+pub(super) async fn check_colocation(leases: &Leases, data: &[Vec<u8>]) -> Result<(), GuardError> {
     for lease in leases.all() {
         let lock = lease.key();
         let Some(engine) = lease.engine().upgrade() else { break };
