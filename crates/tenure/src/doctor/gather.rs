@@ -12,13 +12,13 @@ use crate::{
     address::Topology,
     engine::ProtocolKind,
     error::NodeError,
-    node::{Backend, Inquiry, OpenedNode, Survey},
+    node::{Backend, Inquiry, NodeAccess, OpenedNode},
     runtime::task,
 };
 
 /// Collects everything but the trials.
-pub(crate) async fn gather(survey: Survey, protocol: ProtocolKind) -> Facts {
-    let mut each = task::all(survey.nodes.into_iter().map(|node| of_node(node, protocol))).await;
+pub(crate) async fn gather(access: NodeAccess, protocol: ProtocolKind) -> Facts {
+    let mut each = task::all(access.nodes.into_iter().map(|node| of_node(node, protocol))).await;
     if protocol == ProtocolKind::Primary
         && let Some(only) = each.pop()
     {

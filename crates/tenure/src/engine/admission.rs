@@ -32,7 +32,7 @@ impl Admission {
         let limit = match command {
             // A record must be sent even if its caller is cancelled. Each needs a lease.
             Command::Close { .. } | Command::WriteRecord { .. } => None,
-            Command::Acquire { .. } | Command::Sleep { .. } | Command::Survey(_) => {
+            Command::Acquire { .. } | Command::Sleep { .. } | Command::Task(_) => {
                 Some(&self.not_begun)
             }
             _ => Some(&self.not_answered),

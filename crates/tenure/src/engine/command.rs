@@ -18,7 +18,7 @@ use super::{
 };
 use crate::{
     error::{AcquireError, ExtendError, NodeErrors, RevalidateError},
-    node::SurveyWork,
+    node::EngineTask,
     report::NodeReport,
 };
 
@@ -63,7 +63,7 @@ pub(crate) enum Command {
     /// Open the markers of the nodes for locks with at most this TTL.
     OpenMarkers { max_ttl: Ttl, marker_use: MarkerUse, reply: oneshot::Sender<Vec<NodeReport>> },
     /// Run work that looks at the servers as a whole.
-    Survey(SurveyWork),
+    Task(EngineTask),
     /// Wait for the answers to all releases, then stop. Replies with the number of unanswered ones.
     Close { held: HeldLeases, reply: oneshot::Sender<usize> },
     /// Reply at this time. Handles have no timers, since they run on any executor.

@@ -82,7 +82,7 @@ pub(crate) use self::{
 use crate::{
     address::Address,
     error::{ConfigError, InspectError, NodeError},
-    node::{DataAttempt, DataReply, KeySpace, Survey, SurveyWork},
+    node::{DataAttempt, DataReply, EngineTask, KeySpace, NodeAccess},
     report::NodeReport,
     runtime::{busy_poll, quiet::Work, task},
 };
@@ -185,7 +185,8 @@ impl Engine {
     /// The name of the lock's primary, as far as the engine knows without asking.
     pub(crate) async fn owner_of(&self, key: &LockKey) -> Option<Arc<str>> {
         let key = key.clone();
-        self.survey(async move |survey: Survey| survey.nodes.first()?.node.owner_of(&key)).await?
+        self.with_nodes(async move |access: NodeAccess| access.nodes.first()?.node.owner_of(&key))
+            .await?
     }
 
     /// Whether `owner` is still the lock's primary, and has this receipt, and so do its replicas;
@@ -195,14 +196,14 @@ impl Engine {
         touch: ops::TouchReceipt,
         owner: Arc<str>,
     ) -> Option<Result<bool, NodeError>> {
-        let ask = async move |survey: Survey| {
-            let node = survey.nodes.into_iter().next()?.node;
+        let ask = async move |access: NodeAccess| {
+            let node = access.nodes.into_iter().next()?.node;
             let key = touch.key.clone();
             let answer = node.ask(touch, limits::MAX_LIMIT).await;
             // Only an answer of the current owner arrives.
             Some(answer.map(|has_receipt| has_receipt && node.owner_of(&key) == Some(owner)))
         };
-        self.survey(ask).await?
+        self.with_nodes(ask).await?
     }
 
     /// Runs a guarded read or commit once; `None` if the engine has stopped.
@@ -210,10 +211,10 @@ impl Engine {
         &self,
         attempt: DataAttempt,
     ) -> Option<Result<DataReply, NodeError>> {
-        let send = async move |survey: Survey| {
-            Some(survey.nodes.into_iter().next()?.node.send_data(attempt).await)
+        let send = async move |access: NodeAccess| {
+            Some(access.nodes.into_iter().next()?.node.send_data(attempt).await)
         };
-        self.survey(send).await?
+        self.with_nodes(send).await?
     }
 
     /// Which keys a script may use together with this lock's; `None` if its server does not answer,
@@ -223,11 +224,11 @@ impl Engine {
             return Some(*known);
         }
         let key = key.clone();
-        let ask = async move |survey: Survey| {
-            let node = survey.nodes.into_iter().next()?.node;
+        let ask = async move |access: NodeAccess| {
+            let node = access.nodes.into_iter().next()?.node;
             node.link(Some(&key)).key_space(key, limits::MAX_LIMIT).await
         };
-        let found = self.survey(ask).await??;
+        let found = self.with_nodes(ask).await??;
         // The signs of a proxy may also be those of a permission that is granted later.
         if found != KeySpace::MayBeSharded {
             self.0.key_space.get_or_init(|| found);
@@ -270,16 +271,16 @@ impl Engine {
 
     /// Runs work on the engine's thread until it ends, or the caller stops waiting. `None` if the
     /// engine has stopped.
-    pub(crate) async fn survey<T: Send + 'static, F: Future<Output = T> + 'static>(
+    pub(crate) async fn with_nodes<T: Send + 'static, F: Future<Output = T> + 'static>(
         &self,
-        work: impl FnOnce(Survey) -> F + Send + 'static,
+        work: impl FnOnce(NodeAccess) -> F + Send + 'static,
     ) -> Option<T> {
         let command = |mut reply: oneshot::Sender<T>| {
-            Command::Survey(SurveyWork::new(|survey| async move {
+            Command::Task(EngineTask::new(|access| async move {
                 tokio::select! {
                     biased;
                     () = reply.closed() => {}
-                    result = work(survey) => drop(reply.send(result)),
+                    result = work(access) => drop(reply.send(result)),
                 }
             }))
         };

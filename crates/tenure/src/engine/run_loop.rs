@@ -24,7 +24,7 @@ use crate::{
     address::Address,
     clock,
     error::{NodeError, NodeErrors},
-    node::{self, OpenedNode, Survey},
+    node::{self, NodeAccess, OpenedNode},
     report::NodeReport,
     runtime::{busy_poll, task},
 };
@@ -128,9 +128,9 @@ impl<P: Protocol> RunLoop<P> {
             Command::OpenMarkers { max_ttl, marker_use, reply } => {
                 self.pass_on_reports(reply, permit, protocol.open_markers(max_ttl, marker_use));
             }
-            Command::Survey(work) => {
+            Command::Task(work) => {
                 let timers = Rc::clone(&self.context().timers);
-                task::spawn(work.begin(Survey { nodes: self.nodes.clone(), timers }));
+                task::spawn(work.begin(NodeAccess { nodes: self.nodes.clone(), timers }));
             }
             Command::Sleep { until, reply } => self.sleep(until, reply),
             Command::Flush { reply } => {

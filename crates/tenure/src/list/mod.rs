@@ -29,7 +29,7 @@ pub use self::{
 use crate::{
     engine::{Command, Engine},
     error::ListError,
-    node::SurveyWork,
+    node::EngineTask,
 };
 
 /// The locks that [`Client::list`](crate::Client::list) finds, in no particular order.
@@ -128,8 +128,8 @@ impl Listing {
         let progress = self.progress();
         let protocol = self.engine.protocol();
         let work =
-            SurveyWork::new(move |survey| pass::list(survey, protocol, request, progress, sender));
-        self.engine.send(Command::Survey(work));
+            EngineTask::new(move |access| pass::list(access, protocol, request, progress, sender));
+        self.engine.send(Command::Task(work));
         self.stage = ListStage::Running(messages);
     }
 }

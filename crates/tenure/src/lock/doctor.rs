@@ -12,7 +12,7 @@ use crate::{
     doctor::{self, Facts, Report, Trials},
     engine::ProtocolKind,
     error::{InspectError, NodeError, NodeErrorKind},
-    node::{Layout, Survey},
+    node::{Layout, NodeAccess},
     report::NodeReport,
     runtime::task,
 };
@@ -88,7 +88,7 @@ impl Lock {
     async fn facts(&self) -> Result<Facts, InspectError> {
         let key = self.inspected_key()?;
         let protocol = self.engine.protocol();
-        let facts = self.engine.survey(move |survey| doctor::gather(survey, protocol));
+        let facts = self.engine.with_nodes(move |access| doctor::gather(access, protocol));
         let (trials, facts) = tokio::join!(self.trials(), facts);
         let mut facts = facts.ok_or_else(|| stopped(&key))?;
         facts.add_trials(trials?);
@@ -101,7 +101,7 @@ impl Lock {
             return Ok(Trials::OfNodes(self.try_nodes().await?));
         }
         let (name, layout) =
-            self.engine.survey(layout).await.flatten().ok_or_else(|| stopped(&key))?;
+            self.engine.with_nodes(layout).await.flatten().ok_or_else(|| stopped(&key))?;
         let primary = match layout {
             Ok(Layout::Shards(map)) => {
                 let mut reports = self.try_shards(&key, &map).await?;
@@ -164,7 +164,7 @@ impl Lock {
 }
 
 /// The name and the layout of the only node.
-async fn layout(mut survey: Survey) -> Option<(Arc<str>, Result<Layout, NodeError>)> {
-    let only = survey.nodes.pop()?;
+async fn layout(mut access: NodeAccess) -> Option<(Arc<str>, Result<Layout, NodeError>)> {
+    let only = access.nodes.pop()?;
     Some((Arc::clone(only.node.name()), only.backend.layout().await))
 }

@@ -4,6 +4,7 @@
 //! the round trip time, the notifications and the watches. Each error of a node has one `Remedy`:
 //! to wait, to reconnect or to give up.
 
+mod access;
 pub(crate) mod batch;
 #[cfg(feature = "testing")]
 mod faulty;
@@ -17,10 +18,10 @@ mod queue_entries;
 mod redis;
 mod release_listener;
 mod rows;
-mod survey;
 mod waiter;
 mod watch;
 
+pub(crate) use access::{EngineTask, NodeAccess, OpenedNode};
 pub(crate) use batch::Sharding;
 #[cfg(feature = "testing")]
 pub(crate) use faulty::{Fault, set_fault};
@@ -33,7 +34,6 @@ pub(crate) use redis::{
 };
 pub(crate) use release_listener::ReleaseListener;
 pub(crate) use rows::{KeyPage, PendingRead, Rows};
-pub(crate) use survey::{OpenedNode, Survey, SurveyWork};
 pub(crate) use waiter::{QueueWaiter, Residue, RetryContext, WaiterEvent};
 pub(crate) use watch::{Awaited, Watch, Watched};
 

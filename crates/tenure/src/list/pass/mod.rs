@@ -30,13 +30,13 @@ use crate::{
     clock,
     engine::ProtocolKind,
     error::{NodeError, NodeErrorKind, NodeErrors},
-    node::{OpenedNode, Survey},
+    node::{NodeAccess, OpenedNode},
     runtime::task,
 };
 
 /// One pass over all nodes.
 struct ListPass {
-    survey: Survey,
+    access: NodeAccess,
     protocol: ProtocolKind,
     request: ListRequest,
     progress: ListProgress,
@@ -49,7 +49,7 @@ struct ListPass {
 
 /// Sends all locks and then the end, unless the receiver is dropped before.
 pub(super) async fn list(
-    survey: Survey,
+    access: NodeAccess,
     protocol: ProtocolKind,
     request: ListRequest,
     progress: ListProgress,
@@ -58,7 +58,7 @@ pub(super) async fn list(
     let given = request.only.iter().flatten().filter(|key| request.pattern.matches(key));
     let unread = RefCell::new(given.cloned().collect());
     let pass = ListPass {
-        survey,
+        access,
         protocol,
         request,
         progress,
@@ -95,13 +95,13 @@ impl ListPass {
     /// Returns the readers of each shard, one from each node. A primary may have several shards,
     /// and each node of a quorum has one.
     async fn open(&self) -> Vec<VotingReaders> {
-        let nodes = &self.survey.nodes;
+        let nodes = &self.access.nodes;
         let missing = Cell::new(self.protocol.quorum().needed());
         let has_majority = Notify::new();
         let open = async |opened: &OpenedNode| {
             let timeout = async {
                 has_majority.notified().await;
-                self.survey.timers.sleep_until(clock::now() + MINORITY_TIMEOUT).await;
+                self.access.timers.sleep_until(clock::now() + MINORITY_TIMEOUT).await;
             };
             let readers = tokio::select! {
                 biased;
@@ -179,7 +179,7 @@ impl ListPass {
                 break;
             }
             keys = uncertain.iter().map(|(key, _)| key.clone()).collect();
-            self.survey.timers.sleep_until(clock::now() + READ_AGAIN_AFTER).await;
+            self.access.timers.sleep_until(clock::now() + READ_AGAIN_AFTER).await;
         }
         let is_certain = uncertain.is_empty();
         if self.request.unknown_locks
@@ -210,9 +210,9 @@ impl ListPass {
     /// Leaves a server or a store to others for as long as the last step took. A table in memory
     /// needs no timer, which a caller with a paused clock would not wait for.
     async fn pause(&self, began: Timestamp) {
-        if self.survey.nodes.iter().any(|it| it.node.is_server() || it.node.is_store()) {
+        if self.access.nodes.iter().any(|it| it.node.is_server() || it.node.is_store()) {
             let now = clock::now();
-            self.survey.timers.sleep_until(now + now.since(began).min(MAX_PAUSE)).await;
+            self.access.timers.sleep_until(now + now.since(began).min(MAX_PAUSE)).await;
         } else {
             tokio::task::yield_now().await;
         }

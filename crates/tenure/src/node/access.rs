@@ -20,7 +20,7 @@ impl OpenedNode {
 
 /// What a listing or `doctor` may use on the engine's thread, where the nodes live.
 #[derive(Debug)]
-pub(crate) struct Survey {
+pub(crate) struct NodeAccess {
     /// In the order of their addresses.
     pub(crate) nodes: Vec<OpenedNode>,
     pub(crate) timers: Rc<Timers>,
@@ -29,22 +29,22 @@ pub(crate) struct Survey {
 type Running = Pin<Box<dyn Future<Output = ()>>>;
 
 /// Work on its way to the engine's thread.
-pub(crate) struct SurveyWork(Box<dyn FnOnce(Survey) -> Running + Send>);
+pub(crate) struct EngineTask(Box<dyn FnOnce(NodeAccess) -> Running + Send>);
 
-impl SurveyWork {
+impl EngineTask {
     pub(crate) fn new<F: Future<Output = ()> + 'static>(
-        work: impl FnOnce(Survey) -> F + Send + 'static,
+        work: impl FnOnce(NodeAccess) -> F + Send + 'static,
     ) -> Self {
-        Self(Box::new(|survey| Box::pin(work(survey))))
+        Self(Box::new(|access| Box::pin(work(access))))
     }
 
-    pub(crate) fn begin(self, survey: Survey) -> Running {
-        self.0(survey)
+    pub(crate) fn begin(self, access: NodeAccess) -> Running {
+        self.0(access)
     }
 }
 
-impl fmt::Debug for SurveyWork {
+impl fmt::Debug for EngineTask {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("SurveyWork")
+        f.write_str("EngineTask")
     }
 }
