@@ -41,7 +41,7 @@ pub struct SqlFence {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum FenceStep {
     /// Reads this expression, which must have the same value at each verdict.
-    ReadMark(&'static str),
+    ReadStamp(&'static str),
     LockRows,
     ReadTurn(usize),
     Savepoint,
@@ -76,7 +76,7 @@ impl SqlFence {
     pub fn statement(&self) -> Option<String> {
         let Self { dialect, rows, nonce, .. } = self;
         Some(match *self.steps.front()? {
-            FenceStep::ReadMark(mark) => self.row(0).read_mark(*nonce, mark),
+            FenceStep::ReadStamp(stamp) => self.row(0).read_stamp(*nonce, stamp),
             FenceStep::LockRows => sql::lock_rows(rows, *dialect),
             FenceStep::ReadTurn(row) => self.row(row).read_turn(*nonce),
             FenceStep::Savepoint => sql::SAVEPOINT.to_owned(),
@@ -99,12 +99,12 @@ impl SqlFence {
     /// [`GuardError`] if the transaction must not go on.
     pub fn answered(&mut self, first_value: Option<i64>) -> Result<(), GuardError> {
         match self.steps.pop_front() {
-            Some(FenceStep::ReadMark(mark)) => {
+            Some(FenceStep::ReadStamp(stamp)) => {
                 let value = self.number_in(first_value, 0)?;
-                if mark == sql::START_MARK && value == sql::NO_MARK {
-                    self.steps.push_front(FenceStep::ReadMark(sql::ID_MARK));
+                if stamp == sql::START_STAMP && value == sql::NO_STAMP {
+                    self.steps.push_front(FenceStep::ReadStamp(sql::ID_STAMP));
                 } else {
-                    self.condition = format!(" AND {mark} = {value}");
+                    self.condition = format!(" AND {stamp} = {value}");
                 }
             }
             Some(FenceStep::ReadTurn(row)) => {
@@ -224,7 +224,7 @@ fn steps(dialect: Dialect, rows: usize) -> VecDeque<FenceStep> {
     let mut steps = VecDeque::from([FenceStep::LockRows]);
     match dialect {
         // Before the write, since some libraries commit after each write, and only then.
-        Dialect::PostgreSql => steps.push_front(FenceStep::ReadMark(sql::START_MARK)),
+        Dialect::PostgreSql => steps.push_front(FenceStep::ReadStamp(sql::START_STAMP)),
         // A write sees the current row, but under REPEATABLE READ the transaction's reads see its
         // snapshot. So the claim compares the two, by a counter that each fence raises. Only an
         // open transaction, on a table that has transactions, can undo the probe.

@@ -63,14 +63,14 @@ impl FenceRow {
         self.select(nonce, "turn", -1, &self.source())
     }
 
-    /// Gives `nonce` plus a mark of the transaction. It names the row, so that a sharded database
+    /// Gives `nonce` plus a stamp of the transaction. It names the row, so that a sharded database
     /// asks the server that will give the verdict.
-    pub(super) fn read_mark(&self, nonce: i64, mark: &str) -> String {
-        // A pooler may send a plain read to a standby, whose transaction has another mark. No fence
+    pub(super) fn read_stamp(&self, nonce: i64, stamp: &str) -> String {
+        // A pooler may send a plain read to a standby, whose transaction has another stamp. No fence
         // is negative, so this locks no row for which the write could wait, if the function uses
         // two connections.
         let read = format!("SELECT 1 FROM {} AND fence < 0 FOR UPDATE SKIP LOCKED", self.source());
-        format!("SELECT {nonce} + {mark} AS tenure FROM (SELECT COUNT(*) FROM ({read}) g) f")
+        format!("SELECT {nonce} + {stamp} AS tenure FROM (SELECT COUNT(*) FROM ({read}) g) f")
     }
 
     /// Changes the row only if the snapshot has its current version.
@@ -162,16 +162,16 @@ pub(super) const FENCED: i64 = 0;
 pub(super) const NO_TRANSACTION: i64 = -1;
 pub(super) const OLD_SNAPSHOT: i64 = -2;
 
-/// The mark of a transaction on PostgreSQL: its start in microseconds, modulo the 2^40 that an
+/// The stamp of a transaction on PostgreSQL: its start in microseconds, modulo the 2^40 that an
 /// answer has room for. Unlike `xmin`, it exists in a view; unlike `set_config`, it pins no proxy.
 ///
-/// It is [`NO_MARK`] until the clock has moved on, since the next transaction could have the same.
-pub(super) const START_MARK: &str = "CASE WHEN clock_timestamp() = CURRENT_TIMESTAMP THEN -1 ELSE \
+/// It is [`NO_STAMP`] until the clock has moved on, since the next transaction could have the same.
+pub(super) const START_STAMP: &str = "CASE WHEN clock_timestamp() = CURRENT_TIMESTAMP THEN -1 ELSE \
     MOD(CAST(EXTRACT(EPOCH FROM CURRENT_TIMESTAMP) * 1000000 AS BIGINT), 1099511627776) END";
-pub(super) const NO_MARK: i64 = -1;
+pub(super) const NO_STAMP: i64 = -1;
 
-/// The mark under such a coarse clock. Not every database with PostgreSQL's protocol has it.
-pub(super) const ID_MARK: &str = "MOD(txid_current(), 1099511627776)";
+/// The stamp under such a coarse clock. Not every database with PostgreSQL's protocol has it.
+pub(super) const ID_STAMP: &str = "MOD(txid_current(), 1099511627776)";
 
 pub(super) const SAVEPOINT: &str = "SAVEPOINT tenure_needs_a_transaction";
 pub(super) const ROLL_BACK_PROBE: &str = "ROLLBACK TO SAVEPOINT tenure_needs_a_transaction";
