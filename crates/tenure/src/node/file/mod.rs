@@ -13,7 +13,7 @@
 //! * *Power loss* (`synced.rs`, `table/recovery.rs`). Only a second database is synced.
 //! * *Access* (`place/mod.rs`). Only this user can open or replace the file.
 //! * *Waiting* (`sockets.rs`). A release notifies the next waiter after the commit.
-//! * *Load* (`turn.rs`). On a busy host a request may miss its time limit. A wait without a limit
+//! * *Load* (`store_lock.rs`). On a busy host a request may miss its time limit. A wait without a limit
 //!   goes on, and a release or an inspection is retried for 30 s, unless a stopped process holds
 //!   the file (`stall.rs`, `stopped.rs`). A lease that cannot be renewed ends as in an outage.
 //! * *Cleaning.* Each transaction that writes removes up to two expired rows, and converts up to
@@ -34,9 +34,9 @@ mod sockets;
 mod stall;
 mod stopped;
 mod store;
+mod store_lock;
 mod synced;
 mod table;
-mod turn;
 mod worker;
 
 use std::{

@@ -13,9 +13,9 @@ use super::{
     old_waiter,
     place::{self, Identity, Unfit},
     sockets::{OwnSocket, Sockets},
+    store_lock::StoreLocks,
     synced::{FencingTokenRange, Synced},
     table::{self, Fault, StoredTable},
-    turn::Turns,
 };
 use crate::{
     address::Location,
@@ -28,7 +28,7 @@ pub(super) struct Opened {
     boot: Boot,
     file: PathBuf,
     identity: Identity,
-    turns: Turns,
+    store_locks: StoreLocks,
     sockets: Sockets,
     /// This client's socket, from the first time it waits.
     own_socket: Option<OwnSocket>,
@@ -61,7 +61,7 @@ impl Opened {
         let (file, identity) = place::prepare(location).map_err(Unopened::Place)?;
         let boot = Boot::read().map_err(Unopened::Boot)?;
         let sockets = Sockets::beside(&file);
-        let turns = Turns::at(sockets.directory());
+        let store_locks = StoreLocks::at(sockets.directory());
         let connection = Connection::open_with_flags(&file, table::OPEN)
             .map_err(|error| Unopened::Sql(error, file.clone()))?;
         Ok(Self {
@@ -70,7 +70,7 @@ impl Opened {
             synced: Synced::beside(&file),
             file,
             identity,
-            turns,
+            store_locks,
             sockets,
             own_socket: None,
             fencing_tokens: None,
@@ -84,7 +84,7 @@ impl Opened {
 
     /// What a client locks during a transaction: the file, and the directories for turns.
     pub(super) fn locked(&self) -> impl Iterator<Item = Identity> {
-        self.turns.identity().into_iter().chain([self.identity]).chain(self.synced.identity())
+        self.store_locks.identity().into_iter().chain([self.identity]).chain(self.synced.identity())
     }
 
     /// Whether the open file is still the one at its path, and still accessible to this user only.
@@ -131,7 +131,7 @@ impl Opened {
         &mut self,
         read: &dyn Fn(&StoredTable<'_>) -> Result<T, Fault>,
     ) -> Result<T, Fault> {
-        let _turn = self.turns.take()?;
+        let _store_lock = self.store_locks.take()?;
         let probe = self.sockets.probe();
         let transaction = self.connection.transaction()?;
         read(&StoredTable {
@@ -175,23 +175,23 @@ impl Opened {
 
     /// Checks the file if the host has rebooted, and reads the range of fencing tokens.
     fn enter_boot(&mut self) -> Result<FencingTokenRange, Fault> {
-        let Self { connection, boot, turns, synced, .. } = self;
+        let Self { connection, boot, store_locks, synced, .. } = self;
         let recover = || {
-            let _turn = turns.take()?;
+            let _store_lock = store_locks.take()?;
             table::recover(connection, boot)
         };
         if let Some(fencing_tokens) = synced.enter_boot(boot, recover)? {
             return Ok(fencing_tokens);
         }
         // Nothing is created beside a file that is no store.
-        let turn = turns.take()?;
+        let store_lock = store_locks.take()?;
         table::begin(connection, boot)?.commit()?;
-        drop(turn);
+        drop(store_lock);
         synced.reserve(boot.id(), boot.time().wall_us)
     }
 
     fn transact(&mut self, op: &Op, fencing_tokens: FencingTokenRange) -> Result<Outcome, Fault> {
-        let _turn = self.turns.take()?;
+        let _store_lock = self.store_locks.take()?;
         let probe = self.sockets.probe();
         let present = |channel: &Channel| probe.is_there(channel);
         // Exclusive from the start, so that a process that is still trying to get the file lock

@@ -16,8 +16,8 @@ use super::{
     opened::{Opened, Unopened},
     stall::Stall,
     stopped::Obstacle,
+    store_lock::pauses,
     table::{Fault, StoredTable},
-    turn::pauses,
 };
 use crate::{
     address::Location,

@@ -23,8 +23,8 @@ use tenure_core::{JobRecord, LockKey, Ttl};
 use super::{
     boot::Boot,
     place::{self, Identity, Unfit},
+    store_lock::StoreLocks,
     table::{self, Fault, signed, sum},
-    turn::Turns,
 };
 
 /// The directory `FILE-synced`. Its database is open only during a transaction.
@@ -147,7 +147,7 @@ impl Synced {
         let file = self.directory.join("synced.db");
         let attempt = || {
             place::make_private(&self.directory)?;
-            let _turn = Turns::at(&self.directory).take()?;
+            let _store_lock = StoreLocks::at(&self.directory).take()?;
             place::prepare_file(&file)?;
             let mut connection = Connection::open_with_flags(&file, table::OPEN)?;
             connection.busy_timeout(Duration::ZERO)?;

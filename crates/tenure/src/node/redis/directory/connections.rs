@@ -12,17 +12,17 @@ use super::{
 pub(super) struct Connections {
     asker: Asker,
     /// These are futures and not tasks, so that a closed connection can report nothing afterwards.
-    turns: BTreeMap<Source, Turn>,
+    next_events: BTreeMap<Source, NextEvent>,
     /// Takes the next question to each connection that waits for one.
     waiting: BTreeMap<Source, oneshot::Sender<Ask>>,
 }
 
 /// Runs until the next event of a source, and hands back the connection if it is still open.
-type Turn = Pin<Box<dyn Future<Output = (Event, Option<Connection>)>>>;
+type NextEvent = Pin<Box<dyn Future<Output = (Event, Option<Connection>)>>>;
 
 impl Connections {
     pub(super) const fn new(asker: Asker) -> Self {
-        Self { asker, turns: BTreeMap::new(), waiting: BTreeMap::new() }
+        Self { asker, next_events: BTreeMap::new(), waiting: BTreeMap::new() }
     }
 
     pub(super) fn ask(&mut self, source: Source, ask: Ask) {
@@ -31,20 +31,20 @@ impl Connections {
             _ = waiting.send(ask);
             return;
         }
-        let turn = answer(self.asker.clone(), source.clone(), None, ask);
-        self.turns.insert(source, Box::pin(turn));
+        let next_event = answer(self.asker.clone(), source.clone(), None, ask);
+        self.next_events.insert(source, Box::pin(next_event));
     }
 
     pub(super) fn close(&mut self, source: &Source) {
-        self.turns.remove(source);
+        self.next_events.remove(source);
         self.waiting.remove(source);
     }
 
     /// Cancelling it loses nothing.
     pub(super) async fn next_event(&mut self) -> (Source, Event) {
         let finished = poll_fn(|cx| {
-            for (source, turn) in &mut self.turns {
-                if let Poll::Ready(outcome) = turn.as_mut().poll(cx) {
+            for (source, next_event) in &mut self.next_events {
+                if let Poll::Ready(outcome) = next_event.as_mut().poll(cx) {
                     return Poll::Ready((source.clone(), outcome));
                 }
             }
@@ -54,8 +54,8 @@ impl Connections {
         self.close(&source);
         if let Some(connection) = open {
             let (sender, receiver) = oneshot::channel();
-            let turn = wait(self.asker.clone(), source.clone(), connection, receiver);
-            self.turns.insert(source.clone(), Box::pin(turn));
+            let next_event = wait(self.asker.clone(), source.clone(), connection, receiver);
+            self.next_events.insert(source.clone(), Box::pin(next_event));
             self.waiting.insert(source.clone(), sender);
         }
         (source, event)

@@ -25,13 +25,13 @@ use super::{
 /// winner asks SQLite for its lock. Mutual exclusion depends on SQLite's lock alone: a client
 /// without a turn is slower, but still correct.
 #[derive(Debug)]
-pub(super) struct Turns(PathBuf);
+pub(super) struct StoreLocks(PathBuf);
 
 /// One client's turn, until this is dropped.
 #[derive(Debug)]
-pub(super) struct Turn(OwnedFd);
+pub(super) struct StoreLock(OwnedFd);
 
-impl Turns {
+impl StoreLocks {
     /// Creates the directory if possible.
     pub(super) fn at(directory: &Path) -> Self {
         // Without the directory, only SQLite's lock is used.
@@ -49,18 +49,18 @@ impl Turns {
     /// # Errors
     ///
     /// [`Fault::Busy`] while another client has its turn.
-    pub(super) fn take(&self) -> Result<Option<Turn>, Fault> {
+    pub(super) fn take(&self) -> Result<Option<StoreLock>, Fault> {
         let flags = OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
         let Ok(directory) = openat(CWD, &self.0, flags, Mode::empty()) else { return Ok(None) };
         match flock(&directory, FlockOperation::NonBlockingLockExclusive) {
-            Ok(()) => Ok(Some(Turn(directory))),
+            Ok(()) => Ok(Some(StoreLock(directory))),
             Err(Errno::WOULDBLOCK) => Err(Fault::Busy),
             Err(_) => Ok(None),
         }
     }
 }
 
-impl Drop for Turn {
+impl Drop for StoreLock {
     fn drop(&mut self) {
         // Closing the file is not enough, since a process that was forked in the meantime has it
         // open too.
@@ -99,14 +99,14 @@ mod tests {
     #[test]
     fn one_client_at_a_time_has_a_turn() {
         let directory = TempDir::new();
-        let one = Turns::at(directory.path());
-        let other = Turns::at(directory.path());
-        let turn = one.take().unwrap();
-        assert!(turn.is_some());
+        let one = StoreLocks::at(directory.path());
+        let other = StoreLocks::at(directory.path());
+        let store_lock = one.take().unwrap();
+        assert!(store_lock.is_some());
         assert!(matches!(other.take(), Err(Fault::Busy)));
         // As a forked process has it.
-        let copy = turn.as_ref().map(|turn| turn.0.try_clone().unwrap());
-        drop(turn);
+        let copy = store_lock.as_ref().map(|store_lock| store_lock.0.try_clone().unwrap());
+        drop(store_lock);
         assert!(other.take().unwrap().is_some());
         drop(copy);
     }
@@ -114,9 +114,9 @@ mod tests {
     #[test]
     fn without_its_directory_the_store_is_used_without_turns() {
         let directory = TempDir::new();
-        let turns = Turns::at(&directory.path().join("there is none/here"));
-        assert!(turns.take().unwrap().is_none());
-        assert!(turns.identity().is_none());
+        let store_locks = StoreLocks::at(&directory.path().join("there is none/here"));
+        assert!(store_locks.take().unwrap().is_none());
+        assert!(store_locks.identity().is_none());
     }
 
     #[test]
