@@ -23,7 +23,7 @@ use tenure_core::{
 use crate::{
     clock,
     error::{NodeError, NodeErrorKind},
-    node::{Node, PendingReply, Residue},
+    node::{Node, PendingCleanup, PendingReply},
 };
 
 /// A request that knows the type of its answer.
@@ -261,7 +261,7 @@ pub(crate) struct Release {
     pub(super) key: LockKey,
     pub(super) token: Token,
     pub(super) policy: Policy,
-    pub(super) residue: Residue,
+    pub(super) cleanup: PendingCleanup,
     /// Keeps waiters from the lock until this time. The token holds it meanwhile.
     pub(super) cool_down: Option<(Token, Timestamp)>,
     /// Raises the node's counter to this, and has the node notify all waiters.
@@ -272,8 +272,8 @@ pub(crate) struct Release {
 impl Release {
     /// The release of a token that is in no queue, and has no request under way.
     pub(crate) fn new(key: LockKey, token: Token, policy: Policy) -> Self {
-        let residue = Residue::default();
-        Self { key, token, policy, residue, cool_down: None, fencing_token: None, timeouts: None }
+        let cleanup = PendingCleanup::default();
+        Self { key, token, policy, cleanup, cool_down: None, fencing_token: None, timeouts: None }
     }
 
     /// Makes a node refuse a forced release: if it arrived late, it would delete the next holder's key.
@@ -283,7 +283,7 @@ impl Release {
 
     /// Also makes the node refuse requests of the token that arrive later.
     pub(crate) fn with_tombstone(mut self) -> Self {
-        self.residue.ambiguous = true;
+        self.cleanup.ambiguous = true;
         self
     }
 }
@@ -292,8 +292,8 @@ impl Request for Release {
     type Answer = Released;
 
     fn into_op(self) -> Op {
-        let Self { key, token, policy, residue, cool_down, fencing_token, timeouts } = self;
-        let Residue { entries, ambiguous: leave_tombstone } = residue;
+        let Self { key, token, policy, cleanup, cool_down, fencing_token, timeouts } = self;
+        let PendingCleanup { entries, ambiguous: leave_tombstone } = cleanup;
         let cool_down = cool_down.and_then(|(token, until)| {
             let ms = until.since(clock::now()).as_nanos().div_ceil(1_000_000);
             let ms = u64::try_from(ms).unwrap_or(u64::MAX);

@@ -34,7 +34,7 @@ pub(crate) use redis::{
 };
 pub(crate) use release_listener::ReleaseListener;
 pub(crate) use rows::{KeyPage, PendingRead, Rows};
-pub(crate) use waiter::{QueueWaiter, Residue, RetryContext, WaiterEvent};
+pub(crate) use waiter::{PendingCleanup, QueueWaiter, RetryContext, WaiterEvent};
 pub(crate) use watch::{Awaited, Watch, Watched};
 
 use std::{fmt, future::ready, pin::Pin, rc::Rc, sync::Arc, time::Duration};

@@ -114,15 +114,15 @@ impl QueueWaiter {
     }
 
     /// What a node may have of the waiter, so that its release can remove it.
-    pub(crate) fn residue(&self) -> Residue {
-        Residue { entries: self.entries.borrow().all(), ambiguous: self.ambiguous.get() }
+    pub(crate) fn cleanup(&self) -> PendingCleanup {
+        PendingCleanup { entries: self.entries.borrow().all(), ambiguous: self.ambiguous.get() }
     }
 
     /// The same for a waiter that holds the lock. A grant removes its entry from the queue, so only
     /// late commands matter. But if it `has_queued`, its release names the entry, which tells the
     /// node that the other waiters of this connection belong to a client that runs.
-    pub(crate) fn residue_as_holder(&self, has_queued: bool) -> Residue {
-        if self.ambiguous.get() || has_queued { self.residue() } else { Residue::default() }
+    pub(crate) fn cleanup_as_holder(&self, has_queued: bool) -> PendingCleanup {
+        if self.ambiguous.get() || has_queued { self.cleanup() } else { PendingCleanup::default() }
     }
 
     /// The TTL that its entry asks for.
@@ -171,7 +171,7 @@ impl QueueWaiter {
 
 /// What a node may have for a token, apart from the lock itself.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Residue {
+pub(crate) struct PendingCleanup {
     /// The token's possible entries in the queue.
     pub(crate) entries: Vec<Entry>,
     /// A late command with this token may still arrive, and must then do nothing.
@@ -307,10 +307,10 @@ mod tests {
         let token = wire::token(7, &HolderLabel::new("h").unwrap());
         let waiter = QueueWaiter::new(token, Ttl::new(Duration::from_secs(1)).unwrap());
         waiter.record_entry(waiter.info_on(Channel::new(9), &RetryContext::default()).entry);
-        assert_eq!(waiter.residue().entries.len(), 1);
-        assert!(waiter.residue_as_holder(false).entries.is_empty());
+        assert_eq!(waiter.cleanup().entries.len(), 1);
+        assert!(waiter.cleanup_as_holder(false).entries.is_empty());
         waiter.set_ambiguous();
-        let residue = waiter.residue_as_holder(false);
-        assert!(residue.ambiguous && residue.entries.len() == 1);
+        let cleanup = waiter.cleanup_as_holder(false);
+        assert!(cleanup.ambiguous && cleanup.entries.len() == 1);
     }
 }

@@ -4,13 +4,13 @@ use std::rc::Rc;
 
 use crate::{
     engine::lease::{KeyState, LeaseDetails},
-    node::{InUse, Residue, Watch},
+    node::{InUse, PendingCleanup, Watch},
 };
 
 #[derive(Debug)]
 pub(super) struct PrimaryLease {
     /// What may remain of the lease's wait on the node.
-    residue: Residue,
+    cleanup: PendingCleanup,
     /// The lease was resumed, so requests of its earlier client may still arrive.
     is_resumed: bool,
     /// The node has once said that it does not have the key.
@@ -27,8 +27,8 @@ impl LeaseDetails for PrimaryLease {
 }
 
 impl PrimaryLease {
-    pub(super) const fn new(residue: Residue, is_resumed: bool, in_use: InUse) -> Self {
-        Self { residue, is_resumed, was_denied: false, watch: None, _in_use: in_use }
+    pub(super) const fn new(cleanup: PendingCleanup, is_resumed: bool, in_use: InUse) -> Self {
+        Self { cleanup, is_resumed, was_denied: false, watch: None, _in_use: in_use }
     }
 
     /// Judges the node's answer to a renewal. A key with our token proves nothing if it may have
@@ -47,14 +47,14 @@ impl PrimaryLease {
 
     /// Whether a request for the key may still arrive.
     pub(super) const fn may_have_late_requests(&self) -> bool {
-        self.residue.ambiguous
+        self.cleanup.ambiguous
     }
 
     /// What a release must remove or guard against.
-    pub(super) fn residue_at_release(&self) -> Residue {
-        let mut residue = self.residue.clone();
-        residue.ambiguous |= self.is_resumed;
-        residue
+    pub(super) fn cleanup_at_release(&self) -> PendingCleanup {
+        let mut cleanup = self.cleanup.clone();
+        cleanup.ambiguous |= self.is_resumed;
+        cleanup
     }
 }
 
@@ -68,13 +68,13 @@ mod tests {
 
     #[test]
     fn a_key_that_may_have_been_away_does_not_count() {
-        let mut plain = PrimaryLease::new(Residue::default(), false, InUse::default());
+        let mut plain = PrimaryLease::new(PendingCleanup::default(), false, InUse::default());
         assert!(counts(&mut plain, true));
         plain.judge(KeyState::Gone, true);
         assert!(!counts(&mut plain, true), "a failover has brought it back");
 
-        let residue = Residue { ambiguous: true, ..Residue::default() };
-        let mut with_late_request = PrimaryLease::new(residue, false, InUse::default());
+        let cleanup = PendingCleanup { ambiguous: true, ..PendingCleanup::default() };
+        let mut with_late_request = PrimaryLease::new(cleanup, false, InUse::default());
         assert!(counts(&mut with_late_request, false));
         assert!(!counts(&mut with_late_request, true), "the request may have set it again");
     }

@@ -29,10 +29,10 @@ impl Releasing for PrimaryProtocol {
     fn release(self: &Rc<Self>, lease: LeaseId, reply: Option<ReleaseReply>) {
         let Some(entry) = self.leases.remove(lease) else { return };
         let outcome = ReleaseOutcome::new(&entry, reply);
-        let residue = entry.details.residue_at_release();
+        let cleanup = entry.details.cleanup_at_release();
         // Only the releases of former waiters report, so that the others can be batched.
-        let timeouts = entry.record_end_of_hold().filter(|_| !residue.entries.is_empty());
-        let release = ops::Release { residue, timeouts, ..release_of(&entry) };
+        let timeouts = entry.record_end_of_hold().filter(|_| !cleanup.entries.is_empty());
+        let release = ops::Release { cleanup, timeouts, ..release_of(&entry) };
         let mut until = entry.latest_expiry();
         if entry.details.may_have_late_requests() {
             // Such a request could set the key again after its expiry.
@@ -174,7 +174,7 @@ impl PrimaryProtocol {
             let Ok(answer) = releases.until_undone(&mut pending, first).await else { return };
             drop(open_undo);
             primary.remember(&pending.release, pending.until, moves);
-            let has_waited = !pending.release.residue.entries.is_empty();
+            let has_waited = !pending.release.cleanup.entries.is_empty();
             let group = Release::Other(wire::holder(wire::SHARED.as_bytes()));
             if has_waited && answer.release == group {
                 primary.admit_shares(&pending.release).await;

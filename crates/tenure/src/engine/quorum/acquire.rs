@@ -332,9 +332,9 @@ impl QuorumAcquisition<'_> {
         let Some(mut round) = self.round.take() else { return };
         let AcquireRequest { key, policy, settings, .. } = self.request;
         let mut undos = Vec::new();
-        while let Some((node, residue)) = round.poll_undo() {
+        while let Some((node, cleanup)) = round.poll_undo() {
             let mut release = ops::Release::new(key.clone(), self.token.clone(), *policy);
-            release.residue = residue;
+            release.cleanup = cleanup;
             undos.push((node, release));
         }
         self.protocol.undo(undos, self.sent + settings.ttl.get());

@@ -2,13 +2,13 @@
 
 use tenure_core::{NodeId, Timestamp};
 
-use crate::{engine::lease::KeyState, node::Residue};
+use crate::{engine::lease::KeyState, node::PendingCleanup};
 
 /// What is known about a lease on one node.
 #[derive(Clone, Debug, Default)]
 pub(super) struct NodeHold {
     /// What may remain of the lease's wait on the node.
-    pub(super) residue: Residue,
+    pub(super) cleanup: PendingCleanup,
     /// When the node first reported that it has the key. `None` if it has reported losing it since.
     since: Option<Timestamp>,
     /// A request for the key was not answered, so it may still arrive.
@@ -25,8 +25,8 @@ pub(super) struct NodeHold {
 
 impl NodeHold {
     /// The node reported at `now` that it has the key.
-    pub(super) fn granted(residue: Residue, now: Timestamp) -> Self {
-        Self { residue, since: Some(now), ..Self::default() }
+    pub(super) fn granted(cleanup: PendingCleanup, now: Timestamp) -> Self {
+        Self { cleanup, since: Some(now), ..Self::default() }
     }
 
     /// The same for a resumed lease.
@@ -35,10 +35,10 @@ impl NodeHold {
     }
 
     /// What a release must remove or guard against.
-    pub(super) fn residue_at_release(&self) -> Residue {
-        let mut residue = self.residue.clone();
-        residue.ambiguous |= self.is_resumed;
-        residue
+    pub(super) fn cleanup_at_release(&self) -> PendingCleanup {
+        let mut cleanup = self.cleanup.clone();
+        cleanup.ambiguous |= self.is_resumed;
+        cleanup
     }
 
     /// Whether the node has nothing of the lease, and nothing can still arrive there.
@@ -53,7 +53,7 @@ impl NodeHold {
 
     /// Whether a request for the key may still arrive.
     fn may_still_be_set(&self) -> bool {
-        self.is_unsure || self.residue.ambiguous
+        self.is_unsure || self.cleanup.ambiguous
     }
 
     /// The node was asked for the key, and has not answered yet.
@@ -166,7 +166,7 @@ impl Placement {
     /// Records that the node did not answer, so that the request may be executed at any time.
     pub(super) fn indeterminate(&mut self, node: NodeId) {
         if let Some(hold) = self.holds.get_mut(node.0) {
-            hold.residue.ambiguous = true;
+            hold.cleanup.ambiguous = true;
             hold.is_awaited = false;
         }
     }
@@ -206,7 +206,7 @@ mod tests {
         let mut indeterminate = Placement::new(vec![NodeHold::default()], at(1));
         indeterminate.indeterminate(NodeId(0));
         let indeterminate = indeterminate.holds[0].clone();
-        let granted = NodeHold::granted(Residue::default(), at(1));
+        let granted = NodeHold::granted(PendingCleanup::default(), at(1));
         for (hold, is_vacant, is_ambiguous) in [
             (NodeHold::default(), true, false),
             (granted.clone(), false, false),
@@ -215,7 +215,7 @@ mod tests {
             (granted.resumed(), false, true),
             (NodeHold::unanswered(), false, true),
         ] {
-            let found = (hold.is_vacant(), hold.residue_at_release().ambiguous);
+            let found = (hold.is_vacant(), hold.cleanup_at_release().ambiguous);
             assert_eq!(found, (is_vacant, is_ambiguous), "{hold:?}");
         }
     }
@@ -224,7 +224,7 @@ mod tests {
     /// last proof.
     #[test]
     fn after_expiry_only_a_key_that_cannot_be_new_counts() {
-        let granted = || NodeHold::granted(Residue::default(), at(1));
+        let granted = || NodeHold::granted(PendingCleanup::default(), at(1));
         let mut placement = Placement::new(vec![granted(), granted(), NodeHold::default()], at(1));
         placement.request(NodeId(1));
         placement.indeterminate(NodeId(1));

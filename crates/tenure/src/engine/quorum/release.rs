@@ -66,7 +66,7 @@ impl Releasing for QuorumProtocol {
                 open.end(node, false);
                 continue;
             }
-            let release = ops::Release { residue: hold.residue_at_release(), ..release.clone() };
+            let release = ops::Release { cleanup: hold.cleanup_at_release(), ..release.clone() };
             let mut until = entry.latest_expiry();
             if hold.may_have_late_requests() {
                 // Such a request could set the key again after its expiry.

@@ -19,7 +19,7 @@ use crate::{
         request::AcquireRequest,
     },
     error::{NoQuorum, NodeError},
-    node::Residue,
+    node::PendingCleanup,
 };
 
 /// Resumes a lease by its token. Asks every node, and waits briefly for a minority too: the caller may
@@ -66,7 +66,7 @@ pub(super) async fn resume(
         let state = match answer {
             Ok(AcquireAnswer::Granted { fencing_token, .. }) => {
                 counters.push((id, fencing_token));
-                hold = NodeHold::granted(Residue::default(), now).resumed();
+                hold = NodeHold::granted(PendingCleanup::default(), now).resumed();
                 KeyState::Ours
             }
             Ok(AcquireAnswer::Free) => KeyState::Gone,
@@ -129,7 +129,7 @@ async fn restore_keys(
     let answers = each_with_grace(timers, calls, |_| true).await;
     for ((_, hold), answer) in vacant.into_iter().zip(answers) {
         *hold = NodeHold::unanswered();
-        hold.residue.ambiguous = !matches!(answer, Some(Ok(_)));
+        hold.cleanup.ambiguous = !matches!(answer, Some(Ok(_)));
     }
 }
 

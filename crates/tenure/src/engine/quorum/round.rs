@@ -25,7 +25,7 @@ use crate::{
         request::AcquireRequest,
     },
     error::{NoQuorum, NodeError, NodeErrorKind},
-    node::Residue,
+    node::PendingCleanup,
     runtime::calls::Calls,
 };
 
@@ -388,17 +388,17 @@ impl<'a> Round<'a> {
     }
 
     /// The next node that may have, or still get, something of a failed attempt.
-    pub(super) fn poll_undo(&mut self) -> Option<(NodeId, Residue)> {
+    pub(super) fn poll_undo(&mut self) -> Option<(NodeId, PendingCleanup)> {
         while let Some(id) = self.attempt.poll_undo() {
             let node = self.requests.get(id.0)?;
             if node.granted_while_ineligible.is_some() {
-                return Some((id, Residue::default()));
+                return Some((id, PendingCleanup::default()));
             }
             let last_error = if node.answered { node.last_error.as_ref() } else { None };
             let ambiguous = last_error.is_some_and(NodeError::may_be_applied);
             // A request that was never sent needs no undo.
             if last_error.is_none() || ambiguous || self.attempt.holds(id) {
-                return Some((id, Residue { ambiguous, ..Residue::default() }));
+                return Some((id, PendingCleanup { ambiguous, ..PendingCleanup::default() }));
             }
         }
         None
@@ -409,14 +409,14 @@ impl<'a> Round<'a> {
         let now = clock::now();
         let placement = self.requests.iter().enumerate().map(|(index, node)| {
             if self.attempt.holds(NodeId(index)) {
-                return NodeHold::granted(Residue::default(), now);
+                return NodeHold::granted(PendingCleanup::default(), now);
             }
             let mut hold = NodeHold::asked();
             if node.answered && node.granted_while_ineligible.is_none() {
                 let last_error = node.last_error.as_ref();
                 hold.is_unsure = last_error.is_some_and(NodeError::may_be_applied);
                 hold.is_awaited = false;
-                hold.residue.ambiguous = hold.is_unsure;
+                hold.cleanup.ambiguous = hold.is_unsure;
             }
             hold
         });

@@ -180,7 +180,7 @@ impl Releases {
         first: Result<Released, NodeError>,
     ) -> Result<Released, NodeError> {
         // The old connection may still deliver the attempt after the release on the new one.
-        pending.release.residue.ambiguous |= first.as_ref().is_err_and(NodeError::may_be_applied);
+        pending.release.cleanup.ambiguous |= first.as_ref().is_err_and(NodeError::may_be_applied);
         self.until_answered(pending, first).await
     }
 
@@ -193,7 +193,7 @@ impl Releases {
         if pending.link().old_connections_are_closed() {
             return;
         }
-        pending.release.residue.ambiguous = true;
+        pending.release.cleanup.ambiguous = true;
         self.timers.sleep_until(clock::now() + LATE_RETRY).await;
         let again = pending.send().await;
         _ = self.until_answered(pending, again).await;
