@@ -12,7 +12,7 @@ use crate::{
     address::Topology,
     engine::ProtocolKind,
     error::NodeError,
-    node::{Backend, Inquiry, NodeAccess, OpenedNode},
+    node::{Backend, NodeAccess, OpenedNode, PlainConnection},
     runtime::task,
 };
 
@@ -58,11 +58,13 @@ async fn of_node(OpenedNode { node, backend }: OpenedNode, protocol: ProtocolKin
         _ if protocol != ProtocolKind::Primary => Setup::Quorum,
         Topology::Sentinel(_) => Setup::Sentinel,
         Topology::Cluster(_) => Setup::Cluster,
-        Topology::Single if primaries.iter().flatten().any(Inquiry::is_cluster) => Setup::Cluster,
+        Topology::Single if primaries.iter().flatten().any(PlainConnection::is_cluster) => {
+            Setup::Cluster
+        }
         Topology::Single => Setup::Server,
     };
     let ask = async |opened| match opened {
-        Ok(inquiry) => of_primary(inquiry, &backend, setup, &sentinels).await,
+        Ok(plain) => of_primary(plain, &backend, setup, &sentinels).await,
         Err(error) => of_silent_primary(error),
     };
     let mut servers = task::all(primaries.into_iter().map(ask)).await;
@@ -82,13 +84,13 @@ async fn of_node(OpenedNode { node, backend }: OpenedNode, protocol: ProtocolKin
 }
 
 async fn of_primary(
-    inquiry: Inquiry,
+    plain: PlainConnection,
     backend: &Rc<dyn Backend>,
     setup: Setup,
     sentinels: &[SentinelFacts],
 ) -> ServerFacts {
-    let mut server = ServerFacts::named(inquiry.name());
-    let mut questions = Questions::new(inquiry);
+    let mut server = ServerFacts::named(plain.name());
+    let mut questions = Questions::new(plain);
     let (readings, connected) = questions.of_primary().await;
     server.readings = Some(readings);
     match setup {

@@ -10,16 +10,16 @@ use super::{
 };
 use crate::{
     error::NodeError,
-    node::{Backend, Inquiry},
+    node::{Backend, PlainConnection},
     runtime::task,
 };
 
 /// The listed sentinels, and then the others that those know.
 pub(super) async fn sentinels(backend: &Rc<dyn Backend>, master_name: &str) -> Vec<SentinelFacts> {
-    let ask = async |opened: Result<Inquiry, NodeError>| match opened {
-        Ok(inquiry) => SentinelFacts {
-            name: inquiry.name().to_string(),
-            view: Questions::new(inquiry).of_sentinel(master_name).await,
+    let ask = async |opened: Result<PlainConnection, NodeError>| match opened {
+        Ok(plain) => SentinelFacts {
+            name: plain.name().to_string(),
+            view: Questions::new(plain).of_sentinel(master_name).await,
         },
         Err(error) => SentinelFacts {
             name: error.node().to_owned(),
@@ -85,11 +85,11 @@ pub(super) async fn replicas(
     backend: &Rc<dyn Backend>,
     addresses: Vec<HostPort>,
 ) -> Vec<ReplicaFacts> {
-    let ask = async |opened: Result<Inquiry, NodeError>| match opened {
-        Ok(inquiry) => ReplicaFacts {
-            name: inquiry.name().to_string(),
+    let ask = async |opened: Result<PlainConnection, NodeError>| match opened {
+        Ok(plain) => ReplicaFacts {
+            name: plain.name().to_string(),
             refuses_promotion: false,
-            readings: Ok(Questions::new(inquiry).of_replica().await),
+            readings: Ok(Questions::new(plain).of_replica().await),
         },
         Err(error) => ReplicaFacts {
             name: error.node().to_owned(),

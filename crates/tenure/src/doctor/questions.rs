@@ -17,17 +17,17 @@ use super::{
 use crate::{
     clock,
     error::{NodeError, NodeErrorKind},
-    node::Inquiry,
+    node::PlainConnection,
 };
 
 pub(super) struct Questions {
-    inquiry: Inquiry,
+    plain: PlainConnection,
     config: Config,
 }
 
 impl Questions {
-    pub(super) const fn new(inquiry: Inquiry) -> Self {
-        Self { inquiry, config: Config::Offered }
+    pub(super) const fn new(plain: PlainConnection) -> Self {
+        Self { plain, config: Config::Offered }
     }
 
     /// Asks a primary. Also returns the addresses of its connected replicas.
@@ -52,7 +52,7 @@ impl Questions {
     /// The replicas that a primary of a cluster shows to clients.
     pub(super) async fn mapped_replicas(&mut self) -> Vec<ClusterReplica> {
         let Ok(reply) = self.ask(&["CLUSTER", "SLOTS"]).await else { return Vec::new() };
-        replies::mapped_replicas(&reply, self.inquiry.shard_name(), self.inquiry.address().host())
+        replies::mapped_replicas(&reply, self.plain.shard_name(), self.plain.address().host())
     }
 
     /// Asks a sentinel.
@@ -225,16 +225,16 @@ impl Questions {
                 return Ok(fences);
             }
         }
-        let all = info.keys_in(self.inquiry.address().database)?;
+        let all = info.keys_in(self.plain.address().database)?;
         let scaled = |part: u64| part.saturating_mul(all).checked_div(sampled).ok_or(UNEXPECTED);
         Ok(Fences { keys: scaled(fences.keys)?, bytes: scaled(fences.bytes)? })
     }
 
     fn certificates(&self) -> Vec<Certificate> {
         #[cfg(feature = "tls")]
-        if let Some(tls) = &self.inquiry.address().tls {
+        if let Some(tls) = &self.plain.address().tls {
             let now = Duration::from_micros(clock::node_time().wall_us);
-            let ends = tls.expiries(self.inquiry.certificates()).into_iter();
+            let ends = tls.expiries(self.plain.certificates()).into_iter();
             let certificates = ends.map(|(owner, end)| Certificate {
                 owner,
                 time_left: end.map(|end| end.saturating_sub(now)).map_err(str::to_owned),
@@ -245,7 +245,7 @@ impl Questions {
     }
 
     async fn setting(&mut self, name: &str) -> Known<String> {
-        let error = match self.inquiry.ask(&[b"CONFIG", b"GET", name.as_bytes()]).await {
+        let error = match self.plain.ask(&[b"CONFIG", b"GET", name.as_bytes()]).await {
             Ok(reply) => return member(&reply, name),
             Err(error) => error,
         };
@@ -263,7 +263,7 @@ impl Questions {
             [group @ ("CLUSTER" | "SENTINEL"), name, ..] => format!("{group} {name}"),
             _ => command.first().copied().unwrap_or_default().to_owned(),
         };
-        self.inquiry.ask(&words).await.map_err(|error| reason(&name, &error))
+        self.plain.ask(&words).await.map_err(|error| reason(&name, &error))
     }
 }
 

@@ -5,8 +5,8 @@ use std::{cell::Cell, rc::Rc, sync::Arc, time::Duration};
 use tenure_core::{LockKey, Op, topology::HostPort};
 
 use super::{
-    Backend, DataAttempt, Link, Node, OnMove, OpenedNode, Pending, PendingData, PendingInquiries,
-    PendingLayout, PendingReply, QueueWaiter, RetryContext, Rows, Sharding,
+    Backend, DataAttempt, Link, Node, OnMove, OpenedNode, Pending, PendingData, PendingLayout,
+    PendingPlainConnections, PendingReply, QueueWaiter, RetryContext, Rows, Sharding,
 };
 use crate::{
     address::ServerAddress,
@@ -142,7 +142,7 @@ impl Backend for FaultyNode {
         self.backend.address()
     }
 
-    fn primaries(self: Rc<Self>) -> PendingInquiries {
+    fn primaries(self: Rc<Self>) -> PendingPlainConnections {
         match self.failure::<()>(Duration::ZERO) {
             Some(failure) => {
                 Box::pin(async move { failure.await.err().into_iter().map(Err).collect() })
@@ -151,15 +151,15 @@ impl Backend for FaultyNode {
         }
     }
 
-    fn sentinels(self: Rc<Self>) -> PendingInquiries {
+    fn sentinels(self: Rc<Self>) -> PendingPlainConnections {
         Rc::clone(&self.backend).sentinels()
     }
 
-    fn replicas_at(self: Rc<Self>, replicas: Vec<HostPort>) -> PendingInquiries {
+    fn replicas_at(self: Rc<Self>, replicas: Vec<HostPort>) -> PendingPlainConnections {
         Rc::clone(&self.backend).replicas_at(replicas)
     }
 
-    fn sentinels_at(self: Rc<Self>, sentinels: Vec<HostPort>) -> PendingInquiries {
+    fn sentinels_at(self: Rc<Self>, sentinels: Vec<HostPort>) -> PendingPlainConnections {
         Rc::clone(&self.backend).sentinels_at(sentinels)
     }
 

@@ -30,7 +30,8 @@ use in_use::InUseCount;
 pub(crate) use instance::{ServerInstance, field as info_field};
 pub(crate) use link::{Backlog, KeySpace, Link, PendingKeySpace, PendingLevel, Reach};
 pub(crate) use redis::{
-    DataAttempt, DataReply, DataRequest, Inquiry, MAX_DATA_SIZE, Pipeline, denies_key, lacks_script,
+    DataAttempt, DataReply, DataRequest, MAX_DATA_SIZE, Pipeline, PlainConnection, denies_key,
+    lacks_script,
 };
 pub(crate) use release_listener::ReleaseListener;
 pub(crate) use rows::{KeyPage, PendingRead, Rows};
@@ -148,7 +149,8 @@ pub(crate) trait Node: fmt::Debug {
 }
 
 /// New connections to servers, or the reason why each is missing.
-pub(crate) type PendingInquiries = Pin<Box<dyn Future<Output = Vec<Result<Inquiry, NodeError>>>>>;
+pub(crate) type PendingPlainConnections =
+    Pin<Box<dyn Future<Output = Vec<Result<PlainConnection, NodeError>>>>>;
 
 /// Which primaries have the locks of a node.
 #[derive(Debug)]
@@ -172,22 +174,22 @@ pub(crate) trait Backend: fmt::Debug {
     }
 
     /// Opens a connection for plain commands to each primary. A table has none.
-    fn primaries(self: Rc<Self>) -> PendingInquiries {
+    fn primaries(self: Rc<Self>) -> PendingPlainConnections {
         Box::pin(ready(Vec::new()))
     }
 
     /// The same for each sentinel in the address.
-    fn sentinels(self: Rc<Self>) -> PendingInquiries {
+    fn sentinels(self: Rc<Self>) -> PendingPlainConnections {
         Box::pin(ready(Vec::new()))
     }
 
     /// The same for these replicas.
-    fn replicas_at(self: Rc<Self>, _replicas: Vec<HostPort>) -> PendingInquiries {
+    fn replicas_at(self: Rc<Self>, _replicas: Vec<HostPort>) -> PendingPlainConnections {
         Box::pin(ready(Vec::new()))
     }
 
     /// The same for these sentinels, which other sentinels know.
-    fn sentinels_at(self: Rc<Self>, _sentinels: Vec<HostPort>) -> PendingInquiries {
+    fn sentinels_at(self: Rc<Self>, _sentinels: Vec<HostPort>) -> PendingPlainConnections {
         Box::pin(ready(Vec::new()))
     }
 

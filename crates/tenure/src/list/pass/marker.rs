@@ -9,12 +9,12 @@ use super::time::wall_us;
 use crate::{
     clock,
     error::{NodeError, NodeErrorKind},
-    node::{Inquiry, Pipeline, info_field},
+    node::{Pipeline, PlainConnection, info_field},
 };
 
 /// Why the server may lack a lock with at most this TTL that is still held; `None` if it cannot.
 pub(super) async fn forgetfulness(
-    inquiry: &mut Inquiry,
+    plain: &mut PlainConnection,
     max_ttl: Ttl,
 ) -> Result<Option<NodeError>, NodeError> {
     let mut commands = Pipeline::default();
@@ -22,13 +22,13 @@ pub(super) async fn forgetfulness(
     commands.push(&[b"GETRANGE", ReplicaHistory::RECEIPT_KEY, b"0", LAST_BYTE]);
     commands.push(&[b"INFO"]);
     commands.push(&[b"TIME"]);
-    let replies = inquiry.ask_all(commands).await?;
+    let replies = plain.ask_all(commands).await?;
     let [marker, receipt, info, time] = replies.as_slice() else {
-        return Err(NodeError::new(inquiry.name(), NodeErrorKind::Protocol));
+        return Err(NodeError::new(plain.name(), NodeErrorKind::Protocol));
     };
     let found = match marker {
         Err(error_text) if error_text.starts_with("WRONGTYPE") => MarkerFound::OtherType,
-        Err(error_text) => return Ok(Some(inquiry.refusal(error_text))),
+        Err(error_text) => return Ok(Some(plain.refusal(error_text))),
         Ok(_) => bytes_of(marker).map_or(MarkerFound::Nothing, MarkerFound::Text),
     };
     let info = bytes_of(info).and_then(|info| str::from_utf8(info).ok()).unwrap_or_default();
@@ -51,19 +51,17 @@ pub(super) async fn forgetfulness(
             .unwrap_or(u64::MAX)
             .min(Ttl::MAX_MS - 1),
         client_ms: clock::node_time().wall_us / 1_000,
-        database: inquiry.address().database.into(),
-        is_durable: inquiry.address().durable,
+        database: plain.address().database.into(),
+        is_durable: plain.address().durable,
         mode: MarkerMode::Peek,
     };
     let verdict = check.verdict(found, Some(&identity), &history, wall_us(Some(time)) / 1_000);
     Ok(match verdict.eligibility {
         Eligibility::Eligible | Eligibility::Opened => None,
         Eligibility::Closed(Closure::Forgetful(_, left)) => {
-            Some(NodeError::new(inquiry.name(), NodeErrorKind::Restarted).eligible_in(left))
+            Some(NodeError::new(plain.name(), NodeErrorKind::Restarted).eligible_in(left))
         }
-        Eligibility::Closed(_) => {
-            Some(NodeError::new(inquiry.name(), NodeErrorKind::MarkerUnusable))
-        }
+        Eligibility::Closed(_) => Some(NodeError::new(plain.name(), NodeErrorKind::MarkerUnusable)),
     })
 }
 

@@ -32,9 +32,9 @@ impl Reader {
     ) -> Vec<Result<Self, NodeError>> {
         let begin = |keyspace| Self { keyspace, cursor: Some(Vec::new()), forgetfulness: None };
         let mut readers = Vec::new();
-        for inquiry in Rc::clone(backend).primaries().await {
+        for plain in Rc::clone(backend).primaries().await {
             let pattern = request.pattern.for_scan(request.other_libraries);
-            let server = inquiry.and_then(|inquiry| ServerReader::new(inquiry, pattern));
+            let server = plain.and_then(|plain| ServerReader::new(plain, pattern));
             readers.push(server.map(|server| begin(Keyspace::Server(Box::new(server)))));
         }
         readers.extend(Rc::clone(backend).rows().map(|rows| Ok(begin(Keyspace::Table(rows)))));

@@ -5,14 +5,14 @@ use tenure_core::{Glance, GlanceError, LockKey, Sighting, Source, Ttl, script::A
 use super::{marker, time};
 use crate::{
     error::{NodeError, NodeErrorKind},
-    node::{Inquiry, KeyPage, Pipeline},
+    node::{KeyPage, Pipeline, PlainConnection},
 };
 
 /// The keys that one `SCAN` examines, which takes a server less than a millisecond.
 pub(super) const SCAN_COUNT: usize = 1_000;
 
 pub(super) struct ServerReader {
-    inquiry: Inquiry,
+    plain: PlainConnection,
     /// The pattern for `SCAN`.
     pattern: Vec<u8>,
     /// Why a lock could not be read, although the server works: its slot is migrating.
@@ -21,20 +21,20 @@ pub(super) struct ServerReader {
 
 impl ServerReader {
     /// A replica is refused, since it may lag behind its primary, and so lack locks.
-    pub(super) fn new(inquiry: Inquiry, pattern: Vec<u8>) -> Result<Self, NodeError> {
-        if inquiry.is_replica() {
-            return Err(NodeError::new(inquiry.name(), NodeErrorKind::ReadOnly));
+    pub(super) fn new(plain: PlainConnection, pattern: Vec<u8>) -> Result<Self, NodeError> {
+        if plain.is_replica() {
+            return Err(NodeError::new(plain.name(), NodeErrorKind::ReadOnly));
         }
-        Ok(Self { inquiry, pattern, skipped: None })
+        Ok(Self { plain, pattern, skipped: None })
     }
 
     /// Whether the lock belongs on this server.
     pub(super) fn has(&self, key: &LockKey) -> bool {
-        self.inquiry.has_slot_of(key)
+        self.plain.has_slot_of(key)
     }
 
     pub(super) async fn count_keys(&mut self) -> Option<u64> {
-        let Ok(Answer::Int(keys)) = self.inquiry.ask(&[b"DBSIZE"]).await else { return None };
+        let Ok(Answer::Int(keys)) = self.plain.ask(&[b"DBSIZE"]).await else { return None };
         keys.try_into().ok()
     }
 
@@ -44,13 +44,13 @@ impl ServerReader {
         let cursor = if is_first { b"0" } else { cursor };
         let count = SCAN_COUNT.to_string();
         let command = [b"SCAN", cursor, b"MATCH", &self.pattern, b"COUNT", count.as_bytes()];
-        let page = match self.inquiry.ask(&command).await {
+        let page = match self.plain.ask(&command).await {
             Ok(answer) => page_of(answer).ok_or_else(|| self.malformed())?,
             Err(error) if is_first => return Err(of_first_scan(error)),
             Err(error) => return Err(error),
         };
         if page.next.is_none() {
-            self.inquiry.check_slots().await?;
+            self.plain.check_slots().await?;
         }
         Ok(page)
     }
@@ -60,14 +60,14 @@ impl ServerReader {
         &mut self,
         keys: &[LockKey],
     ) -> Result<Vec<Option<Sighting>>, NodeError> {
-        let is_cluster = self.inquiry.is_cluster();
+        let is_cluster = self.plain.is_cluster();
         let begin = |key: &LockKey| Some(Glance::new(key.clone(), is_cluster));
         let mut glances: Vec<_> = keys.iter().map(begin).collect();
         let mut wall_us = 0;
         while !glances.iter().flatten().all(Glance::is_complete) {
             wall_us = self.round(&mut glances, wall_us).await?;
         }
-        let source = if self.inquiry.is_primary() { Source::Primary } else { Source::Unverified };
+        let source = if self.plain.is_primary() { Source::Primary } else { Source::Unverified };
         Ok(glances.into_iter().map(|glance| Some(glance?.finish(wall_us, source))).collect())
     }
 
@@ -76,7 +76,7 @@ impl ServerReader {
         &mut self,
         max_ttl: Ttl,
     ) -> Result<Option<NodeError>, NodeError> {
-        marker::forgetfulness(&mut self.inquiry, max_ttl).await
+        marker::forgetfulness(&mut self.plain, max_ttl).await
     }
 
     /// Sends the next commands of all glances in one write, and returns the server's clock after
@@ -91,12 +91,12 @@ impl ServerReader {
             glance.ask(wall_us, &mut |command| commands.push(command));
         }
         commands.push(&[b"TIME"]);
-        let mut replies = self.inquiry.ask_all(commands).await?.into_iter();
+        let mut replies = self.plain.ask_all(commands).await?.into_iter();
         for entry in glances {
             let Some(glance) = entry else { continue };
             let error = match glance.read(&mut replies) {
                 Ok(()) => continue,
-                Err(GlanceError::Refused(error_text)) => self.inquiry.refusal(&error_text),
+                Err(GlanceError::Refused(error_text)) => self.plain.refusal(&error_text),
                 Err(GlanceError::Malformed) => self.malformed(),
             };
             if !matches!(error.kind(), NodeErrorKind::Migrating | NodeErrorKind::WrongNode) {
@@ -109,7 +109,7 @@ impl ServerReader {
     }
 
     fn malformed(&self) -> NodeError {
-        NodeError::new(self.inquiry.name(), NodeErrorKind::Protocol)
+        NodeError::new(self.plain.name(), NodeErrorKind::Protocol)
     }
 }
 

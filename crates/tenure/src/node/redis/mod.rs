@@ -1,15 +1,15 @@
 //! Nodes on Redis or Valkey servers.
 //!
 //! ```text
-//! routed       gives each request to a link, and reads the links' events
-//! directory    finds out where the locks are, over inquiries
-//! connection   moves bytes between a link and its socket
-//! handle       shares a link between its task and the engine
-//! link         turns commands into bytes, and messages into events; has no I/O
-//! data         the connections for guarded reads and commits, apart from the links
-//! inquiry      a connection for plain commands
-//! handshake    the login of every connection
-//! socket       the framed socket of every connection
+//! routed            gives each request to a link, and reads the links' events
+//! directory         finds out where the locks are, over plain connections
+//! connection        moves bytes between a link and its socket
+//! handle            shares a link between its task and the engine
+//! link              turns commands into bytes, and messages into events; has no I/O
+//! data              the connections for guarded reads and commits, apart from the links
+//! plain_connection  a connection for plain commands
+//! handshake         the login of every connection
+//! socket            the framed socket of every connection
 //! ```
 //!
 //! Each hazard below has cost users of other libraries a lock. `tests/it/wire/oddities.rs` runs the
@@ -99,8 +99,8 @@ mod directory;
 mod fault;
 mod handle;
 mod handshake;
-mod inquiry;
 mod link;
+mod plain_connection;
 mod request;
 mod resp;
 mod routed;
@@ -111,6 +111,6 @@ pub(super) use self::routed::RedisNode;
 pub(crate) use self::{
     data::{DataAttempt, DataReply, DataRequest},
     fault::{denies_key, lacks_script},
-    inquiry::{Inquiry, Pipeline},
+    plain_connection::{Pipeline, PlainConnection},
     resp::MAX_DATA_SIZE,
 };

@@ -19,8 +19,8 @@ use crate::{
     error::NodeErrorKind,
     node::redis::{
         handle::LinkHandle,
-        inquiry::{Inquiry, Pipeline},
         link::{Link, LinkCommand},
+        plain_connection::{Pipeline, PlainConnection},
         socket::{self, CONNECT_LIMIT, Socket},
     },
 };
@@ -191,11 +191,11 @@ async fn answers(link: &LinkHandle) -> bool {
 /// `FAILOVER` it answers `PING`, and the old connection is as good as any.
 async fn pauses_writes(link: &LinkHandle) -> bool {
     let Ok(Some(key)) = link.drive_open(|open| open.first_unanswered_key()) else { return false };
-    let opened = Inquiry::at_server(Arc::clone(&link.server.address), &link.context).await;
-    let Ok(mut inquiry) = opened else { return false };
+    let opened = PlainConnection::at_server(Arc::clone(&link.server.address), &link.context).await;
+    let Ok(mut plain) = opened else { return false };
     let mut script = Pipeline::default();
     script.push(&[b"EVAL", b"return 1", b"1", key.as_bytes()]);
-    inquiry.ask_all(script).await.is_err_and(|error| error.kind() == NodeErrorKind::TimedOut)
+    plain.ask_all(script).await.is_err_and(|error| error.kind() == NodeErrorKind::TimedOut)
 }
 
 fn round_trip(link: &LinkHandle) -> Duration {

@@ -17,7 +17,7 @@ use crate::{
     node::redis::{
         context::NodeContext,
         credentials::LoggedIn,
-        inquiry::Inquiry,
+        plain_connection::PlainConnection,
         resp::{self, Incoming},
         server::Server,
         socket::{self, History, Socket},
@@ -41,7 +41,7 @@ impl DataConnection {
         context: &Rc<NodeContext>,
     ) -> Result<Self, NodeError> {
         let began = clock::now();
-        let socket = Inquiry::socket_for_data(server, context).await?;
+        let socket = PlainConnection::socket_for_data(server, context).await?;
         Ok(Self {
             server: server.clone(),
             context: Rc::clone(context),

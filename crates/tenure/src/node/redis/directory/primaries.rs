@@ -1,4 +1,4 @@
-//! Opens an inquiry at each primary, replica or sentinel of a node.
+//! Opens a plain connection at each primary, replica or sentinel of a node.
 
 use std::{rc::Rc, sync::Arc, time::Duration};
 
@@ -11,7 +11,7 @@ use crate::{
     error::{NodeError, NodeErrorKind},
     node::{
         Layout,
-        redis::{handshake::Mode, inquiry::Inquiry, socket::CONNECT_LIMIT},
+        redis::{handshake::Mode, plain_connection::PlainConnection, socket::CONNECT_LIMIT},
     },
     runtime::task,
 };
@@ -19,41 +19,43 @@ use crate::{
 /// A source has one limit each to accept the connection, to greet and to answer.
 const ROUND_LIMIT: Duration = CONNECT_LIMIT.saturating_mul(3);
 
-type Inquiries = Vec<Result<Inquiry, NodeError>>;
+type PlainConnections = Vec<Result<PlainConnection, NodeError>>;
 
 impl Directory {
-    pub(in crate::node::redis) async fn inquire_at_primaries(self: Rc<Self>) -> Inquiries {
-        let inquiries = match self.address.topology {
-            Topology::Single => self.inquire_at_address().await,
-            Topology::Cluster(_) => self.inquire_in_cluster(None).await,
+    pub(in crate::node::redis) async fn connect_at_primaries(self: Rc<Self>) -> PlainConnections {
+        let plain_connections = match self.address.topology {
+            Topology::Single => self.connect_at_address().await,
+            Topology::Cluster(_) => self.connect_in_cluster(None).await,
             Topology::Sentinel(_) => match self.named_primary().await {
-                Ok(primary) => Ok(vec![self.inquire_at(&primary).await]),
+                Ok(primary) => Ok(vec![self.connect_at(&primary).await]),
                 Err(error) => Err(error),
             },
         };
-        inquiries.unwrap_or_else(|error| vec![Err(error)])
+        plain_connections.unwrap_or_else(|error| vec![Err(error)])
     }
 
-    pub(in crate::node::redis) async fn inquire_at_listed_sentinels(self: Rc<Self>) -> Inquiries {
+    pub(in crate::node::redis) async fn connect_at_listed_sentinels(
+        self: Rc<Self>,
+    ) -> PlainConnections {
         let Topology::Sentinel(sentinels) = &self.address.topology else { return Vec::new() };
-        Rc::clone(&self).inquire_at_sentinels(sentinels.listed.to_vec()).await
+        Rc::clone(&self).connect_at_sentinels(sentinels.listed.to_vec()).await
     }
 
-    pub(in crate::node::redis) async fn inquire_at_sentinels(
+    pub(in crate::node::redis) async fn connect_at_sentinels(
         self: Rc<Self>,
         sentinels: Vec<HostPort>,
-    ) -> Inquiries {
+    ) -> PlainConnections {
         let Topology::Sentinel(group) = &self.address.topology else { return Vec::new() };
         let asker = self.asker();
         let connect = |sentinel| asker.connect_to_sentinel(sentinel, group.login.as_ref());
         task::all(sentinels.iter().map(connect)).await
     }
 
-    pub(in crate::node::redis) async fn inquire_at_servers(
+    pub(in crate::node::redis) async fn connect_at_servers(
         self: Rc<Self>,
         servers: Vec<HostPort>,
-    ) -> Inquiries {
-        task::all(servers.iter().map(|server| self.inquire_at(server))).await
+    ) -> PlainConnections {
+        task::all(servers.iter().map(|server| self.connect_at(server))).await
     }
 
     pub(in crate::node::redis) async fn layout(self: Rc<Self>) -> Result<Layout, NodeError> {
@@ -73,47 +75,47 @@ impl Directory {
         }
     }
 
-    async fn inquire_at_address(&self) -> Result<Inquiries, NodeError> {
-        let inquiry = self.greet_address().await?;
+    async fn connect_at_address(&self) -> Result<PlainConnections, NodeError> {
+        let plain = self.greet_address().await?;
         if self.context.is_cluster() {
-            return self.inquire_in_cluster(Some(inquiry)).await;
+            return self.connect_in_cluster(Some(plain)).await;
         }
-        Ok(vec![Ok(inquiry)])
+        Ok(vec![Ok(plain)])
     }
 
     /// The user's address may be that of one node of a cluster.
-    async fn greet_address(&self) -> Result<Inquiry, NodeError> {
-        let inquiry = Inquiry::at_server(Arc::clone(&self.address), &self.context).await?;
-        match inquiry.mode {
-            Mode::Sentinel => return Err(inquiry.wrong_address()),
-            Mode::Cluster if self.context.is_vote => return Err(inquiry.wrong_address()),
+    async fn greet_address(&self) -> Result<PlainConnection, NodeError> {
+        let plain = PlainConnection::at_server(Arc::clone(&self.address), &self.context).await?;
+        match plain.mode {
+            Mode::Sentinel => return Err(plain.wrong_address()),
+            Mode::Cluster if self.context.is_vote => return Err(plain.wrong_address()),
             Mode::Cluster => self.context.learn_cluster(),
             Mode::Standalone | Mode::Other => {}
         }
-        Ok(inquiry)
+        Ok(plain)
     }
 
     /// Reads the map anew, since the known one may lack a shard that this client has never used.
-    async fn inquire_in_cluster(
+    async fn connect_in_cluster(
         &self,
-        at_address: Option<Inquiry>,
-    ) -> Result<Inquiries, NodeError> {
+        at_address: Option<PlainConnection>,
+    ) -> Result<PlainConnections, NodeError> {
         let map = Rc::new(self.fresh_map().await?);
         let primaries: Vec<_> = map.nodes().iter().filter(|node| map.is_primary(node)).collect();
         let at_shard = async |primary: &HostPort| {
-            let mut inquiry = self.inquire_at(primary).await?;
-            inquiry.shard = Some((primary.clone(), Rc::clone(&map)));
-            Ok(inquiry)
+            let mut plain = self.connect_at(primary).await?;
+            plain.shard = Some((primary.clone(), Rc::clone(&map)));
+            Ok(plain)
         };
-        let mut inquiries = match at_address {
+        let mut plain_connections = match at_address {
             // As long as the address itself serves, its announced one need not be reachable.
             Some(only) if primaries.len() == 1 && !only.is_replica() => vec![Ok(only)],
             _ => task::all(primaries.into_iter().map(at_shard)).await,
         };
         if !map.is_complete() {
-            inquiries.push(Err(NodeError::of_unserved_slots(&self.name())));
+            plain_connections.push(Err(NodeError::of_unserved_slots(&self.name())));
         }
-        Ok(inquiries)
+        Ok(plain_connections)
     }
 
     async fn fresh_map(&self) -> Result<SlotMap, NodeError> {
@@ -146,8 +148,8 @@ impl Directory {
         driver.latest().ok_or_else(timed_out)
     }
 
-    async fn inquire_at(&self, server: &HostPort) -> Result<Inquiry, NodeError> {
+    async fn connect_at(&self, server: &HostPort) -> Result<PlainConnection, NodeError> {
         let address = self.address.at(server, None);
-        Inquiry::at_server(Arc::new(address), &self.context).await
+        PlainConnection::at_server(Arc::new(address), &self.context).await
     }
 }

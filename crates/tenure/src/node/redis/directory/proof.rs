@@ -9,7 +9,7 @@ use super::{
 use crate::{
     address::ServerAddress,
     error::{NodeError, NodeErrorKind},
-    node::redis::{context::NodeContext, handshake::Mode, inquiry::Inquiry},
+    node::redis::{context::NodeContext, handshake::Mode, plain_connection::PlainConnection},
 };
 
 pub(super) async fn check(
@@ -17,33 +17,33 @@ pub(super) async fn check(
     address: &Arc<ServerAddress>,
     context: &Rc<NodeContext>,
 ) -> Result<(), NodeError> {
-    let mut inquiry = match Inquiry::open(Arc::clone(address), context).await {
-        Ok(inquiry) => inquiry,
+    let mut plain = match PlainConnection::open(Arc::clone(address), context).await {
+        Ok(plain) => plain,
         Err(error) if may_spare_link(&error) => return Err(error),
         // The link meets the same failure, and explains it better.
         Err(_) => return Ok(()),
     };
     match proof {
-        Proof::NodeOf { ids, is_cluster_alive } => match read_map(&mut inquiry).await {
-            Ok(map) if ids.excludes(map.node_ids()) => Err(of_another_cluster(inquiry.name())),
+        Proof::NodeOf { ids, is_cluster_alive } => match read_map(&mut plain).await {
+            Ok(map) if ids.excludes(map.node_ids()) => Err(of_another_cluster(plain.name())),
             Ok(_) => Ok(()),
             // A node that is loading, or has no slots yet, may turn out to be a stranger.
             Err(error) if error.is_retryable() => Err(error),
             // The user lacks the permission.
             Err(error) if error.kind() == NodeErrorKind::NoPermission => Ok(()),
-            Err(_) if inquiry.mode == Mode::Cluster => Ok(()),
+            Err(_) if plain.mode == Mode::Cluster => Ok(()),
             // One server has taken the place of the whole cluster at the user's own address.
             Err(_) if address.origin.is_none() && !is_cluster_alive => Ok(()),
-            Err(_) => Err(outside_of_cluster(inquiry.name())),
+            Err(_) => Err(outside_of_cluster(plain.name())),
         },
-        Proof::RunId(known) => match read_run_id(&mut inquiry).await? {
-            Some(run_id) if run_id != known => Err(unknown_to_sentinels(inquiry.name())),
+        Proof::RunId(known) => match read_run_id(&mut plain).await? {
+            Some(run_id) if run_id != known => Err(unknown_to_sentinels(plain.name())),
             _ => Ok(()),
         },
     }
 }
 
-/// Whether the link's own connection may succeed although the inquiry's has failed with this error.
+/// Whether the link's own connection may succeed although the plain one has failed with this error.
 fn may_spare_link(error: &NodeError) -> bool {
     use NodeErrorKind as Kind;
     error.is_retryable()

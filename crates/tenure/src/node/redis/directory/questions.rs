@@ -15,7 +15,7 @@ use crate::{
     error::{NodeError, NodeErrorKind},
     node::{
         info_field,
-        redis::{context::NodeContext, handshake::Mode, inquiry::Inquiry},
+        redis::{context::NodeContext, handshake::Mode, plain_connection::PlainConnection},
     },
 };
 
@@ -28,7 +28,7 @@ pub(super) struct Asker {
 
 /// An open connection to a source.
 pub(super) struct Connection {
-    inquiry: Inquiry,
+    plain: PlainConnection,
     /// It has not been asked for the primary yet, and so has no subscription.
     is_new: bool,
 }
@@ -37,7 +37,7 @@ impl Connection {
     /// Waits until a sentinel announces a switch, or the connection ends. Cancelling it loses
     /// nothing.
     pub(super) async fn announcement(&mut self) -> Result<(), NodeError> {
-        self.inquiry.message().await
+        self.plain.message().await
     }
 }
 
@@ -55,8 +55,8 @@ impl Asker {
         ask: Ask,
     ) -> Answered {
         let on_new = async {
-            let inquiry = self.connect(source).await?;
-            self.ask_on(Connection { inquiry, is_new: true }, ask.question).await
+            let plain = self.connect(source).await?;
+            self.ask_on(Connection { plain, is_new: true }, ask.question).await
         };
         let Some(open) = open else { return on_new.await };
         let mut on_open = pin!(self.ask_on(open, ask.question));
@@ -73,21 +73,21 @@ impl Asker {
     }
 
     async fn ask_on(&self, mut connection: Connection, question: Question) -> Answered {
-        let inquiry = &mut connection.inquiry;
+        let plain = &mut connection.plain;
         let reply = match question {
             Question::Hello => Reply::Hello,
-            Question::Slots => Reply::Slots(read_map(inquiry).await?),
-            Question::Standing => Reply::Standing(read_standing(inquiry).await?),
-            Question::Peers => Reply::Peers(read_peers(inquiry, self.master_name()).await?),
+            Question::Slots => Reply::Slots(read_map(plain).await?),
+            Question::Standing => Reply::Standing(read_standing(plain).await?),
+            Question::Peers => Reply::Peers(read_peers(plain, self.master_name()).await?),
             Question::Primary { with_peers } => {
                 let is_new_connection = std::mem::take(&mut connection.is_new);
                 if is_new_connection {
-                    subscribe_to_switches(inquiry).await?;
+                    subscribe_to_switches(plain).await?;
                 }
-                let report = read_primary(inquiry, self.master_name()).await?;
+                let report = read_primary(plain, self.master_name()).await?;
                 let mut peers = None;
                 if with_peers || is_new_connection {
-                    peers = Some(read_peers(inquiry, self.master_name()).await?);
+                    peers = Some(read_peers(plain, self.master_name()).await?);
                 }
                 Reply::Primary { report, peers, is_new_connection }
             }
@@ -95,7 +95,7 @@ impl Asker {
         Ok((connection, reply))
     }
 
-    async fn connect(&self, source: &Source) -> Result<Inquiry, NodeError> {
+    async fn connect(&self, source: &Source) -> Result<PlainConnection, NodeError> {
         let address = match (source, &self.address.topology) {
             (Source::Address, _) => Arc::clone(&self.address),
             (Source::At(sentinel), Topology::Sentinel(sentinels)) => {
@@ -103,7 +103,7 @@ impl Asker {
             }
             (Source::At(node), _) => Arc::new(self.address.at(node, None)),
         };
-        Inquiry::open(address, &self.context).await
+        PlainConnection::open(address, &self.context).await
     }
 
     /// Without a login of their own, sentinels get that of the servers only if they demand one.
@@ -111,14 +111,14 @@ impl Asker {
         &self,
         sentinel: &HostPort,
         own_login: Option<&Arc<Login>>,
-    ) -> Result<Inquiry, NodeError> {
+    ) -> Result<PlainConnection, NodeError> {
         let open = async |login: Option<Arc<Login>>| {
             let address = ServerAddress { login, database: 0, ..self.address.at(sentinel, None) };
-            let mut inquiry = Inquiry::open(Arc::new(address), &self.context).await?;
-            if !inquiry.has_resp3 && is_sentinel(&mut inquiry, self.master_name()).await? {
-                inquiry.mode = Mode::Sentinel;
+            let mut plain = PlainConnection::open(Arc::new(address), &self.context).await?;
+            if !plain.has_resp3 && is_sentinel(&mut plain, self.master_name()).await? {
+                plain.mode = Mode::Sentinel;
             }
-            Ok::<_, NodeError>(inquiry)
+            Ok::<_, NodeError>(plain)
         };
         let mut opened = open(own_login.cloned()).await;
         let is_kind = |opened: &Result<_, NodeError>, kind| {
@@ -132,8 +132,8 @@ impl Asker {
         {
             opened = opened.map_err(|error| error.reworded(None, LOGIN_ADVICE));
         }
-        let inquiry = opened?;
-        if inquiry.mode == Mode::Sentinel { Ok(inquiry) } else { Err(inquiry.wrong_address()) }
+        let plain = opened?;
+        if plain.mode == Mode::Sentinel { Ok(plain) } else { Err(plain.wrong_address()) }
     }
 
     fn master_name(&self) -> &[u8] {
@@ -145,42 +145,41 @@ impl Asker {
 }
 
 /// For a server that has not answered `HELLO`. This also shows whether it demands a login.
-async fn is_sentinel(inquiry: &mut Inquiry, name: &[u8]) -> Result<bool, NodeError> {
-    match inquiry.ask(&[b"SENTINEL", b"GET-MASTER-ADDR-BY-NAME", name]).await {
+async fn is_sentinel(plain: &mut PlainConnection, name: &[u8]) -> Result<bool, NodeError> {
+    match plain.ask(&[b"SENTINEL", b"GET-MASTER-ADDR-BY-NAME", name]).await {
         Ok(_) => Ok(true),
         Err(error) if error.kind() == NodeErrorKind::UnknownCommand => Ok(false),
         Err(error) => Err(error),
     }
 }
 
-pub(super) async fn read_map(inquiry: &mut Inquiry) -> Result<SlotMap, NodeError> {
+pub(super) async fn read_map(plain: &mut PlainConnection) -> Result<SlotMap, NodeError> {
     // Some services have a map, although they do not call themselves a cluster.
-    let reply = match inquiry.ask(&[b"CLUSTER", b"SLOTS"]).await {
-        Err(error) if !error.is_retryable() && !may_be_node(inquiry, &error) => {
-            return Err(inquiry.wrong_address());
+    let reply = match plain.ask(&[b"CLUSTER", b"SLOTS"]).await {
+        Err(error) if !error.is_retryable() && !may_be_node(plain, &error) => {
+            return Err(plain.wrong_address());
         }
         reply => reply?,
     };
-    match SlotMap::read(&reply, inquiry.address().host()) {
-        None => Err(NodeError::new(inquiry.name(), NodeErrorKind::Protocol)),
+    match SlotMap::read(&reply, plain.address().host()) {
+        None => Err(NodeError::new(plain.name(), NodeErrorKind::Protocol)),
         Some(map) if map.nodes().is_empty() => {
-            Err(NodeError::new(inquiry.name(), NodeErrorKind::Down)
-                .with_source("it knows no slots"))
+            Err(NodeError::new(plain.name(), NodeErrorKind::Down).with_source("it knows no slots"))
         }
         Some(map) => Ok(map),
     }
 }
 
 /// Whether a server that has refused to show its map with this error may be a node of a cluster.
-fn may_be_node(inquiry: &Inquiry, error: &NodeError) -> bool {
-    if inquiry.has_resp3 {
-        return inquiry.mode == Mode::Cluster;
+fn may_be_node(plain: &PlainConnection, error: &NodeError) -> bool {
+    if plain.has_resp3 {
+        return plain.mode == Mode::Cluster;
     }
     matches!(error.kind(), NodeErrorKind::NoPermission | NodeErrorKind::PasswordMissing)
 }
 
-async fn read_standing(inquiry: &mut Inquiry) -> Result<Option<Standing>, NodeError> {
-    let Some(info) = read_optional_text(inquiry, &[b"CLUSTER", b"INFO"]).await? else {
+async fn read_standing(plain: &mut PlainConnection) -> Result<Option<Standing>, NodeError> {
+    let Some(info) = read_optional_text(plain, &[b"CLUSTER", b"INFO"]).await? else {
         return Ok(None);
     };
     let is_ok = info_field(&info, "cluster_state") == Some("ok");
@@ -189,17 +188,17 @@ async fn read_standing(inquiry: &mut Inquiry) -> Result<Option<Standing>, NodeEr
 }
 
 /// `None` if the server does not show it.
-pub(super) async fn read_run_id(inquiry: &mut Inquiry) -> Result<Option<String>, NodeError> {
-    let info = read_optional_text(inquiry, &[b"INFO", b"server"]).await?;
+pub(super) async fn read_run_id(plain: &mut PlainConnection) -> Result<Option<String>, NodeError> {
+    let info = read_optional_text(plain, &[b"INFO", b"server"]).await?;
     Ok(info.and_then(|info| info_field(&info, "run_id").map(str::to_owned)))
 }
 
 /// The reply to a command that the user need not be permitted to send.
 async fn read_optional_text(
-    inquiry: &mut Inquiry,
+    plain: &mut PlainConnection,
     command: &[&[u8]],
 ) -> Result<Option<String>, NodeError> {
-    match inquiry.ask(command).await {
+    match plain.ask(command).await {
         Ok(Answer::Bytes(text)) => Ok(String::from_utf8(text).ok()),
         Err(error) if error.is_retryable() => Err(error),
         Ok(_) | Err(_) => Ok(None),
@@ -208,26 +207,29 @@ async fn read_optional_text(
 
 /// If the sentinel refuses, the regular questions notice a switch. They also do in RESP2, where a
 /// connection with a subscription can ask nothing.
-async fn subscribe_to_switches(inquiry: &mut Inquiry) -> Result<(), NodeError> {
-    if !inquiry.has_resp3 {
+async fn subscribe_to_switches(plain: &mut PlainConnection) -> Result<(), NodeError> {
+    if !plain.has_resp3 {
         return Ok(());
     }
-    match inquiry.subscribe(b"+switch-master").await {
+    match plain.subscribe(b"+switch-master").await {
         Err(error) if error.is_retryable() => Err(error),
         Ok(()) | Err(_) => Ok(()),
     }
 }
 
-async fn read_primary(inquiry: &mut Inquiry, name: &[u8]) -> Result<PrimaryReport, NodeError> {
+async fn read_primary(
+    plain: &mut PlainConnection,
+    name: &[u8],
+) -> Result<PrimaryReport, NodeError> {
     // The epoch comes first, so that it is never newer than the address.
-    let master = inquiry.ask(&[b"SENTINEL", b"MASTER", name]).await;
+    let master = plain.ask(&[b"SENTINEL", b"MASTER", name]).await;
     if let Err(error) = &master
         && error.is_retryable()
     {
         return Err(error.clone());
     }
-    let address = inquiry.ask(&[b"SENTINEL", b"GET-MASTER-ADDR-BY-NAME", name]).await?;
-    let error = |kind| NodeError::new(inquiry.name(), kind);
+    let address = plain.ask(&[b"SENTINEL", b"GET-MASTER-ADDR-BY-NAME", name]).await?;
+    let error = |kind| NodeError::new(plain.name(), kind);
     if address == Answer::Other {
         let error_text = format!(
             "it knows no master_name {}; `redis-cli SENTINEL MASTERS` lists its names",
@@ -247,8 +249,8 @@ async fn read_primary(inquiry: &mut Inquiry, name: &[u8]) -> Result<PrimaryRepor
     })
 }
 
-async fn read_peers(inquiry: &mut Inquiry, name: &[u8]) -> Result<Peers, NodeError> {
-    match inquiry.ask(&[b"SENTINEL", b"SENTINELS", name]).await {
+async fn read_peers(plain: &mut PlainConnection, name: &[u8]) -> Result<Peers, NodeError> {
+    match plain.ask(&[b"SENTINEL", b"SENTINELS", name]).await {
         Ok(reply) => Ok(Peers::Listed(Monitored::read_all(&reply))),
         Err(error) if error.kind() == NodeErrorKind::NoPermission => Ok(Peers::Hidden),
         Err(error) => Err(error),

@@ -64,7 +64,7 @@ use crate::{
     event,
     measured::Measured,
     node::{
-        Backend, InUse, Link, Node, OnMove, PendingData, PendingInquiries, PendingLayout,
+        Backend, InUse, Link, Node, OnMove, PendingData, PendingLayout, PendingPlainConnections,
         PendingReply, QueueWaiter, RetryContext, Sharding,
     },
     runtime::task,
@@ -378,20 +378,20 @@ impl Backend for RedisNode {
         Some(&self.address)
     }
 
-    fn primaries(self: Rc<Self>) -> PendingInquiries {
-        Box::pin(Rc::clone(&self.directory).inquire_at_primaries())
+    fn primaries(self: Rc<Self>) -> PendingPlainConnections {
+        Box::pin(Rc::clone(&self.directory).connect_at_primaries())
     }
 
-    fn sentinels(self: Rc<Self>) -> PendingInquiries {
-        Box::pin(Rc::clone(&self.directory).inquire_at_listed_sentinels())
+    fn sentinels(self: Rc<Self>) -> PendingPlainConnections {
+        Box::pin(Rc::clone(&self.directory).connect_at_listed_sentinels())
     }
 
-    fn replicas_at(self: Rc<Self>, replicas: Vec<HostPort>) -> PendingInquiries {
-        Box::pin(Rc::clone(&self.directory).inquire_at_servers(replicas))
+    fn replicas_at(self: Rc<Self>, replicas: Vec<HostPort>) -> PendingPlainConnections {
+        Box::pin(Rc::clone(&self.directory).connect_at_servers(replicas))
     }
 
-    fn sentinels_at(self: Rc<Self>, sentinels: Vec<HostPort>) -> PendingInquiries {
-        Box::pin(Rc::clone(&self.directory).inquire_at_sentinels(sentinels))
+    fn sentinels_at(self: Rc<Self>, sentinels: Vec<HostPort>) -> PendingPlainConnections {
+        Box::pin(Rc::clone(&self.directory).connect_at_sentinels(sentinels))
     }
 
     fn layout(self: Rc<Self>) -> PendingLayout {

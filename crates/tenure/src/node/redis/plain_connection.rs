@@ -28,7 +28,7 @@ use crate::{
     error::{NodeError, NodeErrorKind},
 };
 
-pub(crate) struct Inquiry {
+pub(crate) struct PlainConnection {
     server: Server,
     context: Rc<NodeContext>,
     socket: Socket,
@@ -45,7 +45,7 @@ pub(crate) struct Inquiry {
     failure: Option<NodeError>,
 }
 
-impl Inquiry {
+impl PlainConnection {
     /// Connects and logs in.
     pub(super) async fn open(
         address: Arc<ServerAddress>,
@@ -70,11 +70,11 @@ impl Inquiry {
     ) -> Result<Socket, NodeError> {
         let address = Arc::clone(&server.address);
         let database = address.database;
-        let inquiry = Self::greet(address, context, Decoder::for_data, database).await?;
-        if inquiry.is_replica() {
+        let plain = Self::greet(address, context, Decoder::for_data, database).await?;
+        if plain.is_replica() {
             return Err(fault::of_replica(&server.name, &server.address));
         }
-        Ok(inquiry.socket)
+        Ok(plain.socket)
     }
 
     /// Like a link, it does without `HELLO` if the server refuses that, or closes the connection on
@@ -88,9 +88,9 @@ impl Inquiry {
         let server = Server::at(address);
         let mut opening = Opening::Careful;
         loop {
-            let mut inquiry = Self::connect(&server, context, decoder()).await?;
-            match inquiry.shake_hands(opening, database).await {
-                Ok(()) => return Ok(inquiry),
+            let mut plain = Self::connect(&server, context, decoder()).await?;
+            match plain.shake_hands(opening, database).await {
+                Ok(()) => return Ok(plain),
                 Err((_, Some(other_way))) => opening = other_way,
                 Err((error, None)) => return Err(error),
             }
@@ -181,13 +181,13 @@ impl Inquiry {
         self.shard.as_ref().map(|(name, _)| name)
     }
 
-    /// Whether the key belonged on this server when the inquiry was opened.
+    /// Whether the key belonged on this server when this connection was opened.
     pub(crate) fn has_slot_of(&self, key: &LockKey) -> bool {
         let Some((shard, map)) = &self.shard else { return true };
         map.owner(Slot::of(key.as_bytes())) == Some(shard)
     }
 
-    /// Checks that the server has neither gained nor lost a slot since the inquiry was opened.
+    /// Checks that the server has neither gained nor lost a slot since this connection was opened.
     pub(crate) async fn check_slots(&mut self) -> Result<(), NodeError> {
         let Some((shard, before)) = self.shard.clone() else { return Ok(()) };
         let reply = self.ask(&[b"CLUSTER", b"SLOTS"]).await?;
