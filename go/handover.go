@@ -14,14 +14,14 @@ import (
 // testing/models/src/pooled.rs checks this rule, and refutes the wider ones.
 type grantProof struct {
 	sent clock.Instant
-	// lastNumber is zero if nothing is proven.
-	lastNumber int64
+	// lastFencingToken is zero if nothing is proven.
+	lastFencingToken int64
 }
 
 // provenGrant returns the announced hand-over, or nil if a request must confirm it.
 func (a *acquisition) provenGrant() *grant {
 	proof := a.proof
-	isProven := a.requests == 1 && proof.lastNumber > 0 && a.announced > proof.lastNumber
+	isProven := a.requests == 1 && proof.lastFencingToken > 0 && a.announced > proof.lastFencingToken
 	// A handed-over lease must outlast the same pause as any other.
 	isRenewalDue := clock.Now() >= proof.sent.Add(clock.Trusted(a.lock.options.TTL)/3)
 	if !isProven || isRenewalDue || a.lock.mustConfirm() {

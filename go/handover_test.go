@@ -70,23 +70,23 @@ func TestOnlyTheFirstRequestProvesAHandOver(t *testing.T) {
 	for _, name := range []string{"old number", "second request", "lost reply"} {
 		t.Run(name, func(t *testing.T) {
 			onOneServer(t, func(w *world) {
-				number := w.hold(w.user().lock).FencingToken()
+				fencingToken := w.hold(w.user().lock).FencingToken()
 				u := w.subscribed(Options{TTL: ttl})
 				if name == "lost reply" {
 					u.set(first(wire.AcquireScript, always(loseReply)))
 				}
 				waiter := w.wait(w.Context(), u.lock)
 				time.Sleep(2 * shortPoll)
-				announce := func(number int64) {
+				announce := func(fencingToken int64) {
 					words := strings.Fields(w.entries()[0])
-					w.ok(w.admin.Publish(w.Context(), words[1], fmt.Sprint("g ", words[0], " ", number)).Err())
+					w.ok(w.admin.Publish(w.Context(), words[1], fmt.Sprint("g ", words[0], " ", fencingToken)).Err())
 					awaitIdle()
 				}
 				if name != "lost reply" {
-					announce(number)
+					announce(fencingToken)
 				}
 				if name != "old number" {
-					announce(number + 1)
+					announce(fencingToken + 1)
 				}
 				w.check(len(waiter) == 0, "there are two holders")
 			})

@@ -24,7 +24,7 @@ type waiters struct {
 }
 
 type waiter struct {
-	// wakeup says that an attempt may succeed now. It has the number of a hand-over, or zero.
+	// wakeup says that an attempt may succeed now. It has the fencing token of a hand-over, or zero.
 	wakeup chan int64
 	watch  chan successorWatch
 	// suspicion is the last watch that names a client. It needs waiters.mu.
