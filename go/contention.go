@@ -17,7 +17,7 @@ func (a *acquisition) expectsNoGrant() bool {
 		return true
 	}
 	// A client's waiters have entries ever since it has first met a held lock.
-	return a.place.Entry != "" && a.lock.client.uncontended.Load() < calmGrants
+	return a.waiterInfo.Entry != "" && a.lock.client.uncontended.Load() < calmGrants
 }
 
 func (a *acquisition) recordContention(answer wire.Kind) {

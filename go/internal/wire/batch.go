@@ -21,9 +21,9 @@ type BatchKind struct {
 func BatchKindOf(request Request) (kind BatchKind, canBatch bool) {
 	switch r := request.(type) {
 	case Acquire:
-		kind = BatchKind{script: AcquireBatchScript, ttl: r.TTL, entryEnd: strings.TrimPrefix(r.Place.Entry, r.Token)}
+		kind = BatchKind{script: AcquireBatchScript, ttl: r.TTL, entryEnd: strings.TrimPrefix(r.WaiterInfo.Entry, r.Token)}
 		kind.otherLibraries = r.OtherLibraries
-		return kind, !r.IsShare && r.Place.Ticket == "" && r.Place.Lead == 0 && r.Place.Suspect == ""
+		return kind, !r.IsShare && r.WaiterInfo.Ticket == "" && r.WaiterInfo.Lead == 0 && r.WaiterInfo.Suspect == ""
 	case Renew:
 		return BatchKind{script: RenewScript, ttl: r.TTL, withFence: r.WithFence}, !r.IsShare
 	case Release:

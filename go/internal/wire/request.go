@@ -19,17 +19,17 @@ type Request interface {
 // Acquire is an attempt. It also confirms a hand-over.
 type Acquire struct {
 	Keys
-	Token string
-	TTL   time.Duration
-	Place Place
+	Token      string
+	TTL        time.Duration
+	WaiterInfo WaiterInfo
 	// OtherLibraries says that such clients poll for the lock, so that the queue gives them turns.
 	OtherLibraries bool
 	// ExpectsNoGrant is not sent. With replicas, it holds WAIT back until the answer is known to need it.
 	ExpectsNoGrant bool
 }
 
-// Place is what a waiter tells the script about itself. It is empty for a single attempt.
-type Place struct {
+// WaiterInfo is what a waiter tells the script about itself. It is empty for a single attempt.
+type WaiterInfo struct {
 	// Entry is from [NewEntry].
 	Entry  string
 	Ticket Ticket
@@ -48,18 +48,18 @@ func NewEntry(token, channel string, grantTTL time.Duration) string {
 type Ticket string
 
 // ticketWord is the ticket, or else the lead as negative microseconds.
-func (p Place) ticketWord() string {
-	if p.Ticket != "" || p.Lead <= 0 {
-		return string(p.Ticket)
+func (w WaiterInfo) ticketWord() string {
+	if w.Ticket != "" || w.Lead <= 0 {
+		return string(w.Ticket)
 	}
-	return strconv.FormatInt(-max(1, p.Lead.Microseconds()), 10)
+	return strconv.FormatInt(-max(1, w.Lead.Microseconds()), 10)
 }
 
 func (a Acquire) Script() *Script { return a.choose(AcquireScript, ShareAcquireScript) }
 
 func (a Acquire) Encode(proves bool) Call {
-	return newCall(a.Script(), a.all(), a.Token, millis(a.TTL), fenceTTL(a.TTL), a.Place.Entry, "",
-		others(a.OtherLibraries), a.Place.ticketWord(), "", a.Place.Suspect, wordIf(proves, "prove"))
+	return newCall(a.Script(), a.all(), a.Token, millis(a.TTL), fenceTTL(a.TTL), a.WaiterInfo.Entry, "",
+		others(a.OtherLibraries), a.WaiterInfo.ticketWord(), "", a.WaiterInfo.Suspect, wordIf(proves, "prove"))
 }
 
 // Resume continues the lease of a token.
