@@ -61,11 +61,11 @@ func (c *caller) isAhead(other *caller) bool {
 	return c.rank.Before(other.rank)
 }
 
-// lead is how long before now the caller's place is. It is zero if the server decides, which is cheaper.
-func (c *caller) lead() time.Duration {
-	lead := time.Since(c.rank)
-	if c.isPlaced || lead >= minDelay && c.mustKeepRank() {
-		return lead
+// backdate is how long before now the caller's place is. It is zero if the server decides, which is cheaper.
+func (c *caller) backdate() time.Duration {
+	backdate := time.Since(c.rank)
+	if c.isPlaced || backdate >= minDelay && c.mustKeepRank() {
+		return backdate
 	}
 	return 0
 }

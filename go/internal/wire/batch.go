@@ -23,7 +23,7 @@ func BatchKindOf(request Request) (kind BatchKind, canBatch bool) {
 	case Acquire:
 		kind = BatchKind{script: AcquireBatchScript, ttl: r.TTL, entryEnd: strings.TrimPrefix(r.WaiterInfo.Entry, r.Token)}
 		kind.otherLibraries = r.OtherLibraries
-		return kind, !r.IsShare && r.WaiterInfo.Ticket == "" && r.WaiterInfo.Lead == 0 && r.WaiterInfo.Suspect == ""
+		return kind, !r.IsShare && r.WaiterInfo.Ticket == "" && r.WaiterInfo.Backdate == 0 && r.WaiterInfo.Suspect == ""
 	case Renew:
 		return BatchKind{script: RenewScript, ttl: r.TTL, withFence: r.WithFence}, !r.IsShare
 	case Release:

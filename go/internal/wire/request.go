@@ -33,8 +33,8 @@ type WaiterInfo struct {
 	// Entry is from [NewEntry].
 	Entry  string
 	Ticket Ticket
-	// Lead places a waiter without a ticket so long before now.
-	Lead time.Duration
+	// Backdate places a waiter without a ticket so long before now.
+	Backdate time.Duration
 	// Suspect is the channel whose hand-over has ended without a renewal.
 	Suspect string
 }
@@ -47,12 +47,12 @@ func NewEntry(token, channel string, grantTTL time.Duration) string {
 // Ticket is a waiter's place in the queue: a time on the server's clock. It is empty for the end.
 type Ticket string
 
-// ticketWord is the ticket, or else the lead as negative microseconds.
+// ticketWord is the ticket, or else the backdate as negative microseconds.
 func (w WaiterInfo) ticketWord() string {
-	if w.Ticket != "" || w.Lead <= 0 {
+	if w.Ticket != "" || w.Backdate <= 0 {
 		return string(w.Ticket)
 	}
-	return strconv.FormatInt(-max(1, w.Lead.Microseconds()), 10)
+	return strconv.FormatInt(-max(1, w.Backdate.Microseconds()), 10)
 }
 
 func (a Acquire) Script() *Script { return a.choose(AcquireScript, ShareAcquireScript) }
