@@ -94,9 +94,9 @@ func TestAResentCommitIsConfirmedOnlyThroughItsReceipt(t *testing.T) {
 func TestTheWaitBehindARefusedCopyConfirmsNothing(t *testing.T) {
 	demoted := wire.Refusal("UNBLOCKED force unblock from blocking operation, instance state changed")
 	address := oneServer().Addrs[0]
-	for _, words := range []string{"NOSCRIPT No matching script", "MOVED 1 " + address, "ASK 1 " + address, "TRYAGAIN later"} {
-		t.Run(strings.Fields(words)[0], func(t *testing.T) {
-			needsReceipt(t, replicaAnswers{refusal: wire.Refusal(words), behindCommit: []any{"1", demoted}}, func(seller) {})
+	for _, errorText := range []string{"NOSCRIPT No matching script", "MOVED 1 " + address, "ASK 1 " + address, "TRYAGAIN later"} {
+		t.Run(strings.Fields(errorText)[0], func(t *testing.T) {
+			needsReceipt(t, replicaAnswers{refusal: wire.Refusal(errorText), behindCommit: []any{"1", demoted}}, func(seller) {})
 		})
 	}
 }

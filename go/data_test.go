@@ -42,8 +42,8 @@ func (s seller) store(value any) error {
 	return s.guard.Data().Commit(s.Context(), func(p redis.Pipeliner) { p.Set(s.Context(), s.stock, value, time.Minute) })
 }
 
-func (s seller) refuse(words string) {
-	s.pretend(answering("evalsha "+wire.GuardedScript.Hash, wire.Refusal(words)))
+func (s seller) refuse(errorText string) {
+	s.pretend(answering("evalsha "+wire.GuardedScript.Hash, wire.Refusal(errorText)))
 }
 
 // inBackground returns once the call waits.
@@ -232,8 +232,8 @@ func TestDataIsResentAndAppliedOnce(t *testing.T) {
 func TestDataOutlastsAnOutageAndPassingRefusals(t *testing.T) {
 	everywhere(t, func(w *world) {
 		s := w.seller()
-		for _, words := range []string{"READONLY replica", "LOADING data", "CLUSTERDOWN now", "TRYAGAIN later"} {
-			s.refuse(words)
+		for _, errorText := range []string{"READONLY replica", "LOADING data", "CLUSTERDOWN now", "TRYAGAIN later"} {
+			s.refuse(errorText)
 			time.AfterFunc(100*time.Millisecond, func() { w.pretend(nil) })
 			w.ok(s.deduct())
 		}
@@ -259,14 +259,14 @@ func TestDataLeavesAServerWhenTheLockDoes(t *testing.T) {
 }
 
 func TestARefusalBeforeAnyWriteLeavesNoDoubt(t *testing.T) {
-	for words, delay := range map[string]time.Duration{"OOM command not allowed": 0, "READONLY replica": ttl} {
+	for errorText, delay := range map[string]time.Duration{"OOM command not allowed": 0, "READONLY replica": ttl} {
 		onOneServer(t, func(w *world) {
 			s := w.seller()
-			s.refuse(words)
+			s.refuse(errorText)
 			began := time.Now()
 			err := s.deduct()
 			w.fails(err, ErrUnavailable)
-			w.check(time.Since(began) == delay, "%s took %v", words, time.Since(began))
+			w.check(time.Since(began) == delay, "%s took %v", errorText, time.Since(began))
 			w.check(!strings.Contains(err.Error(), "READONLY"), "%v", err)
 			w.pretend(nil)
 			w.ok(s.deduct())
@@ -276,14 +276,14 @@ func TestARefusalBeforeAnyWriteLeavesNoDoubt(t *testing.T) {
 }
 
 func TestARefusedResendSaysNothingAboutTheFirstCopy(t *testing.T) {
-	for _, words := range []string{"OOM full", "NOPERM denied", "NOTHELD gone", "TRYAGAIN later", "READONLY replica"} {
+	for _, errorText := range []string{"OOM full", "NOPERM denied", "NOTHELD gone", "TRYAGAIN later", "READONLY replica"} {
 		onOneServer(t, func(w *world) {
 			s := w.seller()
 			s.set(each(wire.GuardedScript, func(command) verdict {
 				if s.count(wire.GuardedScript) == 1 {
 					return loseReply
 				}
-				s.refuse(words)
+				s.refuse(errorText)
 				return pass
 			}))
 			err := s.deduct()

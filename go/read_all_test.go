@@ -41,7 +41,7 @@ func TestReadAllFailsAsAWhole(t *testing.T) {
 			w.check(replies == nil, "there are replies beside %v", err)
 			return err
 		}
-		for words, reads := range map[string][][]any{
+		for errorText, reads := range map[string][][]any{
 			"the read is empty":           nil,
 			"the limit is 10000":          slices.Repeat([][]any{get}, 10_001),
 			"32 MiB":                      {get, {"HGET", s.stock, strings.Repeat("x", wire.MaxDataSize)}},
@@ -51,7 +51,7 @@ func TestReadAllFailsAsAWhole(t *testing.T) {
 		} {
 			err := failure(reads...)
 			w.fails(err, ErrInvalid)
-			w.mentions(err, words)
+			w.mentions(err, errorText)
 		}
 		w.pretend(answering("evalsha "+wire.GuardedScript.Hash, []any{"one"}))
 		w.fails(failure(get, get), ErrUnavailable)

@@ -26,7 +26,7 @@ func TestAForgottenPrefixIsNamedUnderTheDocumentedPermissions(t *testing.T) {
 }
 
 func TestOnlyTheRefusalOfAKeySuggestsAPrefix(t *testing.T) {
-	for words, isOfKey := range map[string]bool{
+	for errorText, isOfKey := range map[string]bool{
 		"NOPERM this user has no permissions to access one of the keys used as arguments":     true,
 		"NOPERM No permissions to access a key":                                               true,
 		"NOPERM User app has no permissions to access the 'stock' key":                        true,
@@ -34,7 +34,7 @@ func TestOnlyTheRefusalOfAKeySuggestsAPrefix(t *testing.T) {
 		"NOPERM this user has no permissions to access one of the channels used as arguments": false,
 	} {
 		onOneServer(t, func(w *world) {
-			for _, err := range w.errorsAfter(words) {
+			for _, err := range w.errorsAfter(errorText) {
 				w.check(strings.Contains(err.Error(), prefixAdvice) == isOfKey, "%v", err)
 			}
 		})
@@ -42,7 +42,7 @@ func TestOnlyTheRefusalOfAKeySuggestsAPrefix(t *testing.T) {
 }
 
 func TestNoFullStopOfAServerPrecedesAdvice(t *testing.T) {
-	for _, words := range []string{
+	for _, errorText := range []string{
 		"WRONGPASS invalid username-password pair or user is disabled.",
 		"NOREPLICAS Not enough good replicas to write.",
 		"TRYAGAIN Later.",
@@ -52,9 +52,9 @@ func TestNoFullStopOfAServerPrecedesAdvice(t *testing.T) {
 		"ERR Words that no client knows.",
 	} {
 		onOneServer(t, func(w *world) {
-			for _, err := range w.errorsAfter(words) {
-				w.mentions(err, strings.TrimSuffix(words, "."))
-				w.check(!strings.Contains(err.Error(), words), "%v", err)
+			for _, err := range w.errorsAfter(errorText) {
+				w.mentions(err, strings.TrimSuffix(errorText, "."))
+				w.check(!strings.Contains(err.Error(), errorText), "%v", err)
 			}
 		})
 	}
@@ -68,10 +68,10 @@ func TestAnErrorWithoutItsFullStopKeepsItsType(t *testing.T) {
 	})
 }
 
-// errorsAfter returns the errors of an attempt and of a commit, at a server that refuses each script with these words.
-func (w *world) errorsAfter(words string) []error {
+// errorsAfter returns the errors of an attempt and of a commit, at a server that refuses each script with this error text.
+func (w *world) errorsAfter(errorText string) []error {
 	s := w.seller()
-	w.pretend(answering("eval", wire.Refusal(words)))
+	w.pretend(answering("eval", wire.Refusal(errorText)))
 	defer w.pretend(nil)
 	_, err := s.user.Lock(w.key+":other", Options{}).TryAcquire(w.Context())
 	return []error{err, s.deduct()}

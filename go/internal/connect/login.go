@@ -53,9 +53,9 @@ func lacksHello(err error) bool {
 
 // says reports whether a reply has one of these parts, apart from the arguments that it quotes.
 func says(err error, parts ...string) bool {
-	words := strings.ToLower(withoutArguments(err.Error()))
+	errorText := strings.ToLower(withoutArguments(err.Error()))
 	for _, part := range parts {
-		if strings.Contains(words, part) {
+		if strings.Contains(errorText, part) {
 			return true
 		}
 	}
@@ -63,9 +63,9 @@ func says(err error, parts ...string) bool {
 }
 
 // withoutArguments shortens the reply to an unknown command, which may quote a password.
-func withoutArguments(words string) string {
-	words, _, _ = strings.Cut(words, ", with args")
-	return words
+func withoutArguments(errorText string) string {
+	errorText, _, _ = strings.Cut(errorText, ", with args")
+	return errorText
 }
 
 // finishLogin runs after go-redis has sent the password and selected the database.

@@ -168,14 +168,14 @@ func gateway(t *testing.T, behind server, refuse func(command string) string) re
 		requests := bufio.NewReader(client)
 		replies := bufio.NewReader(upstream)
 		for request := readValue(requests); request != ""; request = readValue(requests) {
-			words := refuse(strings.Split(request, "\r\n")[2])
-			if words == "" {
+			errorText := refuse(strings.Split(request, "\r\n")[2])
+			if errorText == "" {
 				io.WriteString(upstream, request)
 				io.WriteString(client, readValue(replies))
 				continue
 			}
-			io.WriteString(client, "-"+words+"\r\n")
-			if strings.HasPrefix(words, "DENIED") {
+			io.WriteString(client, "-"+errorText+"\r\n")
+			if strings.HasPrefix(errorText, "DENIED") {
 				return
 			}
 		}

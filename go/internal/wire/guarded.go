@@ -144,7 +144,7 @@ func ReadGuardedError(err error) error {
 		advice = cmp.Or(advice, "the server must run Lua scripts")
 		return Rejection(fmt.Sprintf("nothing was changed: %v; %s", WithoutFullStop(refusal), advice))
 	}
-	code, words, _ := strings.Cut(strings.TrimPrefix(refusal.Error(), "ERR "), " ")
+	code, errorText, _ := strings.Cut(strings.TrimPrefix(refusal.Error(), "ERR "), " ")
 	switch code {
 	case "NOTHELD":
 		return MissingGrant{KnowsLock: true}
@@ -153,7 +153,7 @@ func ReadGuardedError(err error) error {
 	case "NOLOCK":
 		return MissingGrant{}
 	case "NOTALLOWED":
-		return Rejection("nothing was changed, since " + words)
+		return Rejection("nothing was changed, since " + errorText)
 	case "CROSSSLOT":
 		return Rejection(fmt.Sprintf("nothing was changed: %v; %s", err, HashTagAdvice))
 	case "NOPERM":

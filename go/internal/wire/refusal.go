@@ -69,8 +69,8 @@ func deniesKey(err error) bool {
 	if !redis.HasErrorPrefix(err, "NOPERM") {
 		return false
 	}
-	words := err.Error()
-	return strings.Contains(words, "one of the keys") || strings.Contains(words, "access a key") || strings.Contains(words, "' key")
+	errorText := err.Error()
+	return strings.Contains(errorText, "one of the keys") || strings.Contains(errorText, "access a key") || strings.Contains(errorText, "' key")
 }
 
 // WithoutFullStop wraps an error whose text ends with a full stop, so that a message can go on after it.
@@ -92,14 +92,14 @@ func adviceAboutScripts(err error) string {
 	if !IsRefusal(err) {
 		return ""
 	}
-	switch words := err.Error(); {
-	case strings.Contains(words, "command is not allowed from script"):
+	switch errorText := err.Error(); {
+	case strings.Contains(errorText, "command is not allowed from script"):
 		// The server does not name the command. Of ours, only TIME is known to be refused.
 		return "the command is probably TIME, which fencing tokens need; " +
 			"ElastiCache Serverless is reported to refuse it, unlike a node-based cache"
-	case strings.Contains(words, "bad lua script for redis cluster"):
+	case strings.Contains(errorText, "bad lua script for redis cluster"):
 		return "at Alibaba Cloud, set the instance's parameter script_check_enable to 0"
-	case strings.Contains(words, "Lua scripting support disabled"):
+	case strings.Contains(errorText, "Lua scripting support disabled"):
 		return "start Garnet with --lua --lua-transaction-mode; with --lua alone, a lock may get a second holder"
 	}
 	return ""
@@ -137,8 +137,8 @@ func LacksEvalsha(err error) bool {
 // WithoutArguments shortens the error of a server that lacks a command. It quotes the arguments, such as
 // a token or a password.
 func WithoutArguments(err error) error {
-	if words, _, quotes := strings.Cut(err.Error(), ", with args"); quotes && IsRefusal(err) {
-		return Refusal(words)
+	if errorText, _, quotes := strings.Cut(err.Error(), ", with args"); quotes && IsRefusal(err) {
+		return Refusal(errorText)
 	}
 	return err
 }
