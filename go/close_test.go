@@ -33,7 +33,7 @@ func TestPipelinesShareGoroutinesThatEndWhenTheClientIsIdle(t *testing.T) {
 		}
 		senders := len(goroutinesIn("keepSending"))
 		w.check(senders > 0 && senders <= 2, "%d goroutines wait for a pipeline", senders)
-		time.Sleep(transport.SenderPatience)
+		time.Sleep(transport.SenderIdleTimeout)
 		awaitIdle()
 		w.check(len(goroutinesIn("keepSending")) == 0, "these remain: %s", goroutinesIn("keepSending"))
 		w.ok(w.hold(u.lock).Release(w.Context()))

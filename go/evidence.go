@@ -53,9 +53,9 @@ func (q *localQueue) evidence(ctx context.Context, limit time.Duration) error {
 			q.latest.news = make(chan struct{})
 		}
 		news := q.latest.news
-		patience := q.patience()
+		timeout := q.answerTimeout()
 		q.mu.Unlock()
-		awaitServer(q.lock.client, news, patience)
+		awaitServer(q.lock.client, news, timeout)
 		q.mu.Lock()
 	}
 	if !q.knows(at) {
@@ -112,12 +112,12 @@ func (q *localQueue) spreadNews() {
 	}
 }
 
-// patience is longer with many callers, whose goroutines keep the process from reading replies.
-func (q *localQueue) patience() time.Duration {
+// answerTimeout is longer with many callers, whose goroutines keep the process from reading replies.
+func (q *localQueue) answerTimeout() time.Duration {
 	if q.isOverloaded() || q.callers()+q.leaving >= overload.Crowd {
 		return maxLimit / 2
 	}
-	return undoPatience
+	return undoTimeout
 }
 
 var errUnanswered = errors.New("the server has not answered yet")

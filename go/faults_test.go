@@ -74,7 +74,7 @@ func TestAnAttemptWhoseRepliesAreLostIsRepeatedOnceAndUndone(t *testing.T) {
 }
 
 func TestAnAttemptThatArrivesAfterItsUndoTakesNothing(t *testing.T) {
-	for name, patience := range map[string]time.Duration{"cancelled": time.Second, "timed out": time.Hour} {
+	for name, timeout := range map[string]time.Duration{"cancelled": time.Second, "timed out": time.Hour} {
 		t.Run(name, func(t *testing.T) {
 			everywhere(t, func(w *world) {
 				u := w.user()
@@ -83,7 +83,7 @@ func TestAnAttemptThatArrivesAfterItsUndoTakesNothing(t *testing.T) {
 					<-arrival.Done()
 					return pass
 				}))
-				_, err := u.lock.TryAcquire(w.deadline(patience))
+				_, err := u.lock.TryAcquire(w.deadline(timeout))
 				w.mentions(err, ErrUnavailable.Error())
 				w.check(u.count(wire.ReleaseScript) == 1, "the attempt was not undone")
 				<-arrival.Done()

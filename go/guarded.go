@@ -157,8 +157,8 @@ func (l leases) send(ctx context.Context, route dataRoute, call *wire.GuardedCal
 // sendGuarded repeats a call for a while if its slot migrates. A commit's receipt makes that safe.
 func sendGuarded(ctx context.Context, route dataRoute, call *wire.GuardedCall) (any, error) {
 	value, err := route.send(ctx, call)
-	patienceEnd := clock.Now().Add(maxLimit)
-	for errors.As(err, new(wire.Migrating)) && clock.Until(patienceEnd) > 0 {
+	retryEnd := clock.Now().Add(maxLimit)
+	for errors.As(err, new(wire.Migrating)) && clock.Until(retryEnd) > 0 {
 		select {
 		case <-time.After(migrationPause):
 		case <-ctx.Done():

@@ -237,7 +237,7 @@ func TestATryDoesNotOvertakeTheUndoOfItsClient(t *testing.T) {
 		guard := w.hold(w.user().lock)
 		u := w.user()
 		u.set(first(wire.ReleaseScript, func(command) verdict {
-			time.Sleep(2 * undoPatience)
+			time.Sleep(2 * undoTimeout)
 			return pass
 		}))
 		_, err := u.lock.Acquire(w.deadline(time.Millisecond))

@@ -122,16 +122,16 @@ func TestAFailedDetachOrResumeLeavesTheLease(t *testing.T) {
 
 func TestResumeEndsWithItsContextAndWithClose(t *testing.T) {
 	everywhere(t, func(w *world) {
-		const patience = 50 * time.Millisecond
+		const timeout = 50 * time.Millisecond
 		u := w.user()
 		token := w.detach(w.hold(u.lock))
 		u.set(silence)
 		began := time.Now()
-		w.cannotResume(w.deadline(patience), u.lock, token, ErrUnavailable, context.DeadlineExceeded)
-		time.AfterFunc(patience, func() { u.Close() })
+		w.cannotResume(w.deadline(timeout), u.lock, token, ErrUnavailable, context.DeadlineExceeded)
+		time.AfterFunc(timeout, func() { u.Close() })
 		w.cannotResume(w.Context(), u.lock, token, ErrClosed)
 		w.cannotResume(w.Context(), u.lock, token, ErrClosed)
-		w.check(time.Since(began) == 2*patience, "the calls took %v", time.Since(began))
+		w.check(time.Since(began) == 2*timeout, "the calls took %v", time.Since(began))
 		w.check(w.value() == token, "the lease has ended")
 	})
 }

@@ -46,8 +46,8 @@ func (l *Link) credentialsFrom(ctx context.Context, provide provider) (string, s
 		username, password, err := provide(ctx)
 		provided <- outcome{credentials{username, password}, err}
 	}()
-	patience := time.NewTimer(providerPatience)
-	defer patience.Stop()
+	timeout := time.NewTimer(providerTimeout)
+	defer timeout.Stop()
 	for {
 		select {
 		case fresh := <-provided:
@@ -55,7 +55,7 @@ func (l *Link) credentialsFrom(ctx context.Context, provide provider) (string, s
 			return fresh.username, fresh.password, fresh.err
 		case <-ctx.Done():
 			return "", "", ctx.Err()
-		case <-patience.C:
+		case <-timeout.C:
 		}
 		if last := l.endpoint.lastLogin.Load(); last != nil {
 			l.login.used.Store(last)
@@ -78,5 +78,5 @@ func (l *Link) forgetLogin() bool {
 	return l.login.isReused.Load()
 }
 
-// providerPatience is enough for a provider that has a token at hand, and a small part of any lease.
-const providerPatience = 20 * time.Millisecond
+// providerTimeout is enough for a provider that has a token at hand, and a small part of any lease.
+const providerTimeout = 20 * time.Millisecond

@@ -33,8 +33,8 @@ import (
 
 const password = "swordfish"
 
-// patience only keeps a failing test from hanging.
-const patience = 30 * time.Second
+// testTimeout only keeps a failing test from hanging.
+const testTimeout = 30 * time.Second
 
 func TestMain(m *testing.M) {
 	testserver.RequireProgram()
@@ -50,14 +50,14 @@ func ok(t *testing.T, err error) {
 }
 
 func deadline(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }
 
 func eventually(t *testing.T, what string, holds func() bool) {
 	t.Helper()
-	for end := time.Now().Add(patience); !holds(); time.Sleep(5 * time.Millisecond) {
+	for end := time.Now().Add(testTimeout); !holds(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("still waiting until %s", what)
 		}

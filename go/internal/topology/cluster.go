@@ -165,7 +165,7 @@ func (c *clusterRules) isReplaced(now time.Time, s *sources) bool {
 		return seeds > own
 	}
 	// Nodes that refuse connections are gone. Silent ones may only be out of reach.
-	areGone := now.Sub(c.round.began) < patience || now.Sub(c.lastContact) > giveUpAfter
+	areGone := now.Sub(c.round.began) < agreementTimeout || now.Sub(c.lastContact) > giveUpAfter
 	return seeds > 0 && own == 0 && areGone
 }
 

@@ -48,7 +48,7 @@ func waitForOthers(isAgreed bool, s *sources) time.Duration {
 	isAnyAwaited := len(s.awaited()) > 0
 	switch {
 	case isAnyAwaited && !isAgreed:
-		return patience
+		return agreementTimeout
 	case isAnyAwaited || !isAgreed:
 		return grace
 	default:
@@ -91,8 +91,8 @@ const (
 	headStart = 100 * time.Millisecond
 	// grace is how long a round waits for the other sources once enough agree. One may know better.
 	grace = 50 * time.Millisecond
-	// patience is how long a round waits after its first answer for others to confirm it.
-	patience = 400 * time.Millisecond
+	// agreementTimeout is how long a round waits after its first answer for others to confirm it.
+	agreementTimeout = 400 * time.Millisecond
 	// forgetAfter is how long the view remembers a server that no source names any longer.
 	forgetAfter = 10 * time.Minute
 	// panel is the fewest sources among which a majority can outvote a stale one.

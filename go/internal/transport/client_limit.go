@@ -8,7 +8,7 @@ import "time"
 func (n *node) noteClientLimit() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.clientLimitEnd = time.Now().Add(clientLimitPatience)
+	n.clientLimitEnd = time.Now().Add(clientLimitTimeout)
 }
 
 // mustShare reports whether a new pipeline must wait for a connection that is in use, instead of dialling. The most
@@ -35,6 +35,6 @@ func (n *node) closeSpare() {
 	n.closeLanesUnusedFor(0)
 }
 
-// clientLimitPatience is how long a server counts as full after a refusal, and how long a read or commit keeps dialling
+// clientLimitTimeout is how long a server counts as full after a refusal, and how long a read or commit keeps dialling
 // such a server. That outlasts a burst of short connections.
-const clientLimitPatience = time.Second
+const clientLimitTimeout = time.Second

@@ -18,9 +18,9 @@ import (
 // [Refused]. mayResend reports whether the receipt of the first copy still protects another.
 // The value of a commit may be [Replicated].
 func (t *Transport) SendData(ctx context.Context, call *wire.GuardedCall, mayResend func() bool) (any, error) {
-	attempt := dataAttempt{call: call, patience: firstDataPatience, mayResend: mayResend}
+	attempt := dataAttempt{call: call, silenceTimeout: firstDataTimeout, mayResend: mayResend}
 	mayHaveWritten := false
-	clientLimitEnd := time.Now().Add(clientLimitPatience)
+	clientLimitEnd := time.Now().Add(clientLimitTimeout)
 	for pause := time.Duration(0); ; pause = min(2*pause+minResendPause, maxResendPause) {
 		// A copy that finds its receipt writes nothing, so its WAIT would succeed without any replica.
 		attempt.wantsWait = t.Replicas > 0 && call.IsCommit() && !mayHaveWritten
@@ -51,8 +51,8 @@ type Replicated struct{ Reply any }
 // dataAttempt is one copy of a call.
 type dataAttempt struct {
 	call *wire.GuardedCall
-	// patience is how long the connection may be silent.
-	patience time.Duration
+	// silenceTimeout is how long the connection may be silent.
+	silenceTimeout time.Duration
 	// needsNewConnection says that the idle ones may have the fault of the last copy.
 	needsNewConnection bool
 	isResend           bool
@@ -66,7 +66,7 @@ func (a dataAttempt) next(err error) dataAttempt {
 	a.needsNewConnection = !connect.IsClientLimit(err)
 	if errors.Is(err, errSilentData) {
 		// The server may only be slow.
-		a.patience *= 2
+		a.silenceTimeout *= 2
 	}
 	return a
 }
@@ -135,8 +135,8 @@ func dataFailure(ctx context.Context, err error, mayHaveWritten bool) error {
 }
 
 const (
-	// firstDataPatience leaves time for two more copies within the shortest limit of a call.
-	firstDataPatience = time.Second
-	minResendPause    = 10 * time.Millisecond
-	maxResendPause    = 250 * time.Millisecond
+	// firstDataTimeout leaves time for two more copies within the shortest limit of a call.
+	firstDataTimeout = time.Second
+	minResendPause   = 10 * time.Millisecond
+	maxResendPause   = 250 * time.Millisecond
 )

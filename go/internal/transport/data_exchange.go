@@ -61,5 +61,5 @@ func (e *dataExchange) send(ctx context.Context, script *redis.Cmd) error {
 	return err
 }
 
-// commitWait is far below firstDataPatience, and as in the other clients. Slower replicas confirm through the receipt.
+// commitWait is far below firstDataTimeout, and as in the other clients. Slower replicas confirm through the receipt.
 const commitWait = 100 * time.Millisecond

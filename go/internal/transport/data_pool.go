@@ -155,7 +155,7 @@ func (c *dataConnection) run(ctx context.Context, attempt dataAttempt) (any, err
 	c.meter.Received.Store(0)
 	// The kernel's buffer hides the progress of an upload.
 	upload := time.Duration(attempt.call.Size) * time.Second / slowestUpload
-	silence := &silenceWatch{conn: c, patience: attempt.patience + c.openingTime + upload}
+	silence := &silenceWatch{conn: c, silenceTimeout: attempt.silenceTimeout + c.openingTime + upload}
 	timer := silence.checkLater(0)
 	stop := context.AfterFunc(ctx, c.close)
 
@@ -181,16 +181,16 @@ func (c *dataConnection) run(ctx context.Context, attempt dataAttempt) (any, err
 	}
 }
 
-// silenceWatch closes a connection that receives no byte for as long as its patience.
+// silenceWatch closes a connection that receives no byte for as long as its silenceTimeout.
 type silenceWatch struct {
-	conn     *dataConnection
-	patience time.Duration
+	conn           *dataConnection
+	silenceTimeout time.Duration
 	// isOver is set by the end of the call or by the silence, whichever comes first.
 	isOver atomic.Bool
 }
 
 func (w *silenceWatch) checkLater(received int64) *time.Timer {
-	return time.AfterFunc(w.patience, func() {
+	return time.AfterFunc(w.silenceTimeout, func() {
 		if now := w.conn.meter.Received.Load(); now != received && !w.isOver.Load() {
 			w.checkLater(now)
 		} else if !w.isOver.Swap(true) {

@@ -78,12 +78,12 @@ func (d *directory) routeByView(r *request, isInDoubt bool) {
 	if isInDoubt || primary == nil && !d.view.ExpectsNews() {
 		d.view.Refresh()
 	}
-	patience := r.limit / 2
+	timeout := r.limit / 2
 	if isInDoubt {
 		// Its first copy has used up some of the time.
-		patience = r.limit / 4
+		timeout = r.limit / 4
 	}
-	d.parked = append(d.parked, parkedRequest{request: r, until: now.Add(patience)})
+	d.parked = append(d.parked, parkedRequest{request: r, until: now.Add(timeout)})
 	offer(d.changed, struct{}{})
 }
 

@@ -38,8 +38,8 @@ type pipeline struct {
 	shortest, longest time.Duration
 	// isCheck says that all requests are the transport's own.
 	isCheck bool
-	// patience is how long a reply may take before a health check begins.
-	patience time.Duration
+	// silenceTimeout is how long a reply may take before a health check begins.
+	silenceTimeout time.Duration
 	// omitsWait says that the calls travel without a WAIT, so none of their grants counts yet.
 	omitsWait bool
 }
@@ -54,7 +54,7 @@ func (c *connection) send(requests []*request) []*call {
 	}
 	// Hooks see the values of the first caller's context.
 	ctx := context.WithoutCancel(requests[0].ctx)
-	p.patience = p.shortest
+	p.silenceTimeout = p.shortest
 	var err error
 	if !c.isOpen {
 		err = p.open(ctx)
@@ -64,7 +64,7 @@ func (c *connection) send(requests []*request) []*call {
 	} else if p.lane != renewals {
 		// The connection may have died silently, so keep time for a new one unless the server is far.
 		// A renewal is tried again anyway, and a late answer may save its lease.
-		p.patience = min(p.shortest, max(p.longest/2, minSilence+2*c.openingTime+p.replicaLimit()))
+		p.silenceTimeout = min(p.shortest, max(p.longest/2, minSilence+2*c.openingTime+p.replicaLimit()))
 	}
 	if err == nil && len(requests) > 1 {
 		err = p.probe(ctx)
@@ -108,14 +108,14 @@ func (p pipeline) open(ctx context.Context) error {
 		cancel()
 		p.close()
 	}
-	w.start(p.patience)
+	w.start(p.silenceTimeout)
 	return w.stop(p.connection.open(ctx))
 }
 
 // roundTrip waits for the replies for as long as the connection may be alive.
 func (p pipeline) roundTrip(ctx context.Context, commands ...*redis.Cmd) error {
 	w := p.newWatch()
-	w.start(p.patience)
+	w.start(p.silenceTimeout)
 	return w.stop(p.connection.roundTrip(ctx, commands...))
 }
 

@@ -35,11 +35,11 @@ func (w *watch) isForRequests() bool { return w.conn != nil && !w.isOpening }
 // isForRenewals has health checks of its own, so that no lease waits for one with a long time limit.
 func (w *watch) isForRenewals() bool { return w.lane == renewals && !w.isCheck }
 
-// start has the watch call for a health check once its patience is over.
-func (w *watch) start(patience time.Duration) {
+// start has the watch call for a health check once its timeout is over.
+func (w *watch) start(timeout time.Duration) {
 	n := w.node
 	w.began = time.Now()
-	w.due = w.began.Add(patience)
+	w.due = w.began.Add(timeout)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.watches = append(n.watches, w)
@@ -222,6 +222,6 @@ const (
 	MaxBacklog = time.Minute
 	// openingTrips is how many round trips a new connection may need.
 	openingTrips = 4
-	// tickInterval is shorter than any patience, and than [LongDelay].
+	// tickInterval is shorter than any timeout, and than [LongDelay].
 	tickInterval = 40 * time.Millisecond
 )
