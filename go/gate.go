@@ -94,12 +94,12 @@ func (q *localQueue) nextToAdmit() *caller {
 	if best == nil || patient != nil && patient.isAhead(best) {
 		best = patient
 	}
-	if best == nil || q.placeOf(best) < q.width() {
+	if best == nil || q.positionOf(best) < q.width() {
 		return best
 	}
 	// Without an entry, it could be overtaken by a patient caller of another client.
 	isPatient := func(c *caller) bool { return c.isPatient }
-	if patient != nil && !slices.ContainsFunc(q.admitted[:q.placeOf(patient)], isPatient) {
+	if patient != nil && !slices.ContainsFunc(q.admitted[:q.positionOf(patient)], isPatient) {
 		return patient
 	}
 	return nil
@@ -122,18 +122,18 @@ func (q *localQueue) width() int {
 	}
 }
 
-// placeOf counts the admitted callers that are ahead.
-func (g *gate) placeOf(who *caller) int {
-	place := len(g.admitted)
-	for place > 0 && who.isAhead(g.admitted[place-1]) {
-		place--
+// positionOf counts the admitted callers that are ahead.
+func (g *gate) positionOf(who *caller) int {
+	position := len(g.admitted)
+	for position > 0 && who.isAhead(g.admitted[position-1]) {
+		position--
 	}
-	return place
+	return position
 }
 
 func (q *localQueue) letIn(who *caller) {
 	who.hurried = make(chan struct{}, 1)
-	q.admitted = slices.Insert(q.admitted, q.placeOf(who), who)
+	q.admitted = slices.Insert(q.admitted, q.positionOf(who), who)
 	if who.admission == nil {
 		return
 	}

@@ -22,9 +22,9 @@ type claim struct {
 
 	mu sync.Mutex
 	// terms has the fields that all requests share.
-	terms     wire.Checked
-	places    []place
-	placement vote.Placement
+	terms        wire.Checked
+	serverStates []serverState
+	placement    vote.Placement
 	// byRunID has the server through whose address each process has first answered.
 	byRunID map[string]int
 	// expiry is until when a majority has the key, by the lease clock.
@@ -39,8 +39,8 @@ type claim struct {
 	ending *ending
 }
 
-// place is the state of a claim at one server.
-type place struct {
+// serverState is the state of a claim at one server.
+type serverState struct {
 	isBusy bool
 	// waiting sends the requests that follow the one under way.
 	waiting []func()
@@ -52,14 +52,14 @@ type place struct {
 
 func (q *Quorum) newClaim(ctx context.Context, terms wire.Checked) *claim {
 	return &claim{
-		Quorum:     q,
-		values:     context.WithoutCancel(ctx),
-		terms:      terms,
-		places:     make([]place, len(q.servers)),
-		placement:  vote.NewPlacement(len(q.servers)),
-		byRunID:    map[string]int{},
-		expiry:     now() + terms.TTL,
-		longestTTL: terms.TTL,
+		Quorum:       q,
+		values:       context.WithoutCancel(ctx),
+		terms:        terms,
+		serverStates: make([]serverState, len(q.servers)),
+		placement:    vote.NewPlacement(len(q.servers)),
+		byRunID:      map[string]int{},
+		expiry:       now() + terms.TTL,
+		longestTTL:   terms.TTL,
 	}
 }
 
@@ -116,55 +116,55 @@ func (c *claim) askForKey(server int, ttl, limit time.Duration, done func(reply)
 	request := c.terms
 	request.Step = wire.CheckedAcquire
 	request.TTL = ttl
-	c.places[server].isAsked = true
+	c.serverStates[server].isAsked = true
 	c.ask(server, request, limit, func(r reply) {
-		c.places[server].isAsked = false
+		c.serverStates[server].isAsked = false
 		done(r)
 	})
 }
 
 func (c *claim) ask(server int, request wire.Checked, limit time.Duration, done func(reply)) {
 	s := c.servers[server]
-	p := &c.places[server]
+	state := &c.serverStates[server]
 	queued := time.Now()
 	request.Database = s.database
 	request.IsDurable = s.isDurable
 	request.SentAt = queued
-	p.inTurn(func() {
+	state.inTurn(func() {
 		if c.ending != nil || time.Since(queued) >= limit {
 			done(reply{server: server, key: vote.Unknown, err: errBehind})
 			return
 		}
-		p.isBusy = true
+		state.isBusy = true
 		s.Send(c.values, request, limit, func(result transport.Result, err error) {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			r := c.read(server, result, err)
 			if outcome := transport.OutcomeOf(err); request.Step == wire.CheckedAcquire && outcome != transport.NotSent {
-				p.mayArrive = p.mayArrive || outcome == transport.Unknown || result.WasResent
+				state.mayArrive = state.mayArrive || outcome == transport.Unknown || result.WasResent
 				// A script that was refused may have run in part.
-				p.mayExist = p.mayExist || p.mayArrive || r.key != vote.Taken
+				state.mayExist = state.mayExist || state.mayArrive || r.key != vote.Taken
 			}
 			done(r)
-			p.endTurn()
+			state.endTurn()
 			c.planCheck()
 		})
 	})
 }
 
-func (p *place) inTurn(send func()) {
-	if p.isBusy {
-		p.waiting = append(p.waiting, send)
+func (s *serverState) inTurn(send func()) {
+	if s.isBusy {
+		s.waiting = append(s.waiting, send)
 		return
 	}
 	send()
 }
 
-func (p *place) endTurn() {
-	p.isBusy = false
-	for len(p.waiting) > 0 && !p.isBusy {
-		send := p.waiting[0]
-		p.waiting = p.waiting[1:]
+func (s *serverState) endTurn() {
+	s.isBusy = false
+	for len(s.waiting) > 0 && !s.isBusy {
+		send := s.waiting[0]
+		s.waiting = s.waiting[1:]
 		send()
 	}
 }

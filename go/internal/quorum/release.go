@@ -73,7 +73,7 @@ func (c *claim) end(request wire.Release, done callback) {
 	}
 	for i, s := range c.servers {
 		delaysClose := s.works() && c.releases.Enter()
-		c.places[i].inTurn(func() {
+		c.serverStates[i].inTurn(func() {
 			c.clear(i, 0, func(r reply) {
 				c.ending.firstReplies.add(r)
 				if delaysClose {
@@ -86,7 +86,7 @@ func (c *claim) end(request wire.Release, done callback) {
 
 // clear removes the key from one server, and passes on the first reply.
 func (c *claim) clear(server int, pause time.Duration, done func(reply)) {
-	if !c.places[server].mayExist {
+	if !c.serverStates[server].mayExist {
 		c.recordCleared()
 		done(reply{server: server, key: vote.Gone})
 		return
@@ -120,7 +120,7 @@ func (c *claim) clearLater(server int, pause time.Duration) {
 
 func (c *claim) releaseAt(server int) wire.Release {
 	request := c.ending.request
-	request.Tombstone = c.places[server].mayArrive
+	request.Tombstone = c.serverStates[server].mayArrive
 	if cooling := request.CoolDown; cooling != nil {
 		request.CoolDown = nil
 		if left := cooling.Span - (now() - c.ending.began); left > 0 {
@@ -133,7 +133,7 @@ func (c *claim) releaseAt(server int) wire.Release {
 // mayRemain reports whether a release that has failed is worth repeating.
 func (c *claim) mayRemain(server int, err error) bool {
 	age := now() - c.ending.began
-	if c.places[server].mayArrive {
+	if c.serverStates[server].mayArrive {
 		return age < c.longestTTL+transport.LatestArrival
 	}
 	// A server that has refused the request for the key would refuse every repeat too.

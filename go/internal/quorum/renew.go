@@ -51,7 +51,7 @@ func (c *claim) renew(ttl, limit time.Duration, done callback) {
 // repair sets a key that ends with the others. With a whole TTL, repairs could prolong an abandoned lease by that much.
 func (c *claim) repair(server int, limit time.Duration) {
 	left := c.expiry - now()
-	if left <= 0 || c.placement.HasKey(server) || c.places[server].isAsked {
+	if left <= 0 || c.placement.HasKey(server) || c.serverStates[server].isAsked {
 		return
 	}
 	c.askForKey(server, left+time.Millisecond, limit, func(r reply) {
@@ -80,7 +80,7 @@ func (c *claim) planCheck() {
 
 func (c *claim) needsCheck() bool {
 	for i, s := range c.servers {
-		if !c.placement.Counts(i) && !c.places[i].isAsked && s.works() {
+		if !c.placement.Counts(i) && !c.serverStates[i].isAsked && s.works() {
 			return now() < c.expiry && c.closed.Err() == nil
 		}
 	}
