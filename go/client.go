@@ -104,7 +104,7 @@ func (c *Client) start(links servers) {
 	c.pending = flow.NewPendingReleases()
 	c.flow = flow.NewControl()
 	closed := c.closed
-	c.tasks.Start(func() { watch(self, closed, links) })
+	c.tasks.Start(func() { closeWhenDropped(self, closed, links) })
 }
 
 // Close ends all waits, releases all guards, and disconnects. Other clients may have those locks at
@@ -206,11 +206,11 @@ func (c *Client) unreleased() []*Guard {
 	return slices.Collect(maps.Keys(c.guards))
 }
 
-// watch disconnects a client that was dropped. Its guards, waits and releases all refer to it, so it has none.
+// closeWhenDropped disconnects a client that was dropped. Its guards, waits and releases all refer to it, so it has none.
 //
 // It also sets the timers of all leases anew after the machine was suspended, since Go's timers have stood
 // still meanwhile.
-func watch(client weak.Pointer[Client], closed context.Context, links servers) {
+func closeWhenDropped(client weak.Pointer[Client], closed context.Context, links servers) {
 	began, beganByLease := time.Now(), clock.Now()
 	var known time.Duration
 	for {

@@ -101,26 +101,26 @@ func (c *connection) send(requests []*request) []*call {
 func (p pipeline) open(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	w := p.newWatch()
-	w.isOpening = true
-	w.abort = func() {
+	a := p.newAwaitedReply()
+	a.isOpening = true
+	a.abort = func() {
 		// Closing ends neither a dial nor a call of the credentials provider.
 		cancel()
 		p.close()
 	}
-	w.start(p.silenceTimeout)
-	return w.stop(p.connection.open(ctx))
+	a.start(p.silenceTimeout)
+	return a.stop(p.connection.open(ctx))
 }
 
 // roundTrip waits for the replies for as long as the connection may be alive.
 func (p pipeline) roundTrip(ctx context.Context, commands ...*redis.Cmd) error {
-	w := p.newWatch()
-	w.start(p.silenceTimeout)
-	return w.stop(p.connection.roundTrip(ctx, commands...))
+	a := p.newAwaitedReply()
+	a.start(p.silenceTimeout)
+	return a.stop(p.connection.roundTrip(ctx, commands...))
 }
 
-func (p pipeline) newWatch() *watch {
-	return &watch{
+func (p pipeline) newAwaitedReply() *awaitedReply {
+	return &awaitedReply{
 		node:         p.node,
 		conn:         p.connection,
 		lane:         p.lane,

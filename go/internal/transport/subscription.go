@@ -94,8 +94,8 @@ func (n *node) listen() {
 func (n *node) receive(ctx context.Context, end context.CancelCauseFunc) error {
 	t := n.transport
 	// due is nil while the server owes no answer.
-	due := n.watchSubscription(end)
-	defer func() { endWatch(due) }()
+	due := n.expectSubscriptionReply(end)
+	defer func() { stopAwaiting(due) }()
 	messages, err := t.subscribe(ctx, t.Connector, n.address, t.Channel)
 	nextCheck := time.Now().Add(CheckInterval)
 	for err == nil {
@@ -113,7 +113,7 @@ func (n *node) receive(ctx context.Context, end context.CancelCauseFunc) error {
 			return err
 		}
 		if err == nil {
-			endWatch(due)
+			stopAwaiting(due)
 			due = nil
 		}
 		err = nil
@@ -130,7 +130,7 @@ func (n *node) receive(ctx context.Context, end context.CancelCauseFunc) error {
 			n.checkSubscription()
 			// Nothing else would show that the connection has died silently. PING would need one more
 			// permission.
-			due = n.watchSubscription(end)
+			due = n.expectSubscriptionReply(end)
 			err = messages.Subscribe(ctx, t.Channel)
 		}
 	}
@@ -139,17 +139,17 @@ func (n *node) receive(ctx context.Context, end context.CancelCauseFunc) error {
 
 var errSilent = errors.New("the subscription is not answered")
 
-func (n *node) watchSubscription(end context.CancelCauseFunc) *watch {
+func (n *node) expectSubscriptionReply(end context.CancelCauseFunc) *awaitedReply {
 	abort := func() { end(errSilent) }
-	w := &watch{node: n, isCheck: true, limit: MaxLimit, abort: abort}
-	w.start(CheckInterval)
-	return w
+	a := &awaitedReply{node: n, isCheck: true, limit: MaxLimit, abort: abort}
+	a.start(CheckInterval)
+	return a
 }
 
-func endWatch(w *watch) {
-	if w != nil {
+func stopAwaiting(a *awaitedReply) {
+	if a != nil {
 		// The subscription's context has the cause of an abort.
-		_ = w.stop(nil)
+		_ = a.stop(nil)
 	}
 }
 

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// watch is a reply that a primary owes.
-type watch struct {
+// awaitedReply is a reply that a primary owes.
+type awaitedReply struct {
 	node *node
 	// conn is nil for the subscription, whose lane does not count.
 	conn      *connection
@@ -30,36 +30,36 @@ type watch struct {
 }
 
 // isForRequests reports whether requests were written.
-func (w *watch) isForRequests() bool { return w.conn != nil && !w.isOpening }
+func (a *awaitedReply) isForRequests() bool { return a.conn != nil && !a.isOpening }
 
 // isForRenewals has health checks of its own, so that no lease waits for one with a long time limit.
-func (w *watch) isForRenewals() bool { return w.lane == renewals && !w.isCheck }
+func (a *awaitedReply) isForRenewals() bool { return a.lane == renewals && !a.isCheck }
 
-// start has the watch call for a health check once its timeout is over.
-func (w *watch) start(timeout time.Duration) {
-	n := w.node
-	w.began = time.Now()
-	w.due = w.began.Add(timeout)
+// start has the awaited reply call for a health check once its timeout is over.
+func (a *awaitedReply) start(timeout time.Duration) {
+	n := a.node
+	a.began = time.Now()
+	a.due = a.began.Add(timeout)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.watches = append(n.watches, w)
+	n.awaitedReplies = append(n.awaitedReplies, a)
 	if n.nextTick.IsZero() {
-		n.planTick(w.began)
+		n.planTick(a.began)
 	}
 }
 
 // stop takes the result of the wait, and returns it, or a timeout in place of the error of an abort.
-func (w *watch) stop(err error) error {
-	n := w.node
+func (a *awaitedReply) stop(err error) error {
+	n := a.node
 	now := time.Now()
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.forget(w)
-	if w.wasAborted && err != nil {
+	n.forget(a)
+	if a.wasAborted && err != nil {
 		return context.DeadlineExceeded
 	}
-	if err == nil && w.isForRequests() {
-		n.recordAnswer(w, now)
+	if err == nil && a.isForRequests() {
+		n.recordAnswer(a, now)
 	}
 	return err
 }
@@ -70,17 +70,17 @@ func (n *node) tick() {
 	defer n.mu.Unlock()
 	now := time.Now()
 	n.pauseEnd = n.resumed(now)
-	for _, w := range n.watches {
-		if w.isOverdue || now.Before(w.due) {
+	for _, a := range n.awaitedReplies {
+		if a.isOverdue || now.Before(a.due) {
 			continue
 		}
-		w.isOverdue = true
-		if isChecking := n.isChecking(w.isForRenewals()); !*isChecking {
-			*isChecking = n.transport.tasks.Start(func() { n.checkHealth(w.isForRenewals()) })
+		a.isOverdue = true
+		if isChecking := n.isChecking(a.isForRenewals()); !*isChecking {
+			*isChecking = n.transport.tasks.Start(func() { n.checkHealth(a.isForRenewals()) })
 		}
 	}
 	n.nextTick = time.Time{}
-	if len(n.watches) > 0 {
+	if len(n.awaitedReplies) > 0 {
 		n.planTick(now)
 	}
 }
@@ -115,12 +115,12 @@ func (n *node) checkHealth(isForRenewals bool) {
 func (n *node) healthCheckLimit(isForRenewals bool) (time.Duration, bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	index := slices.IndexFunc(n.watches, func(w *watch) bool { return w.isOverdue && w.isForRenewals() == isForRenewals })
+	index := slices.IndexFunc(n.awaitedReplies, func(a *awaitedReply) bool { return a.isOverdue && a.isForRenewals() == isForRenewals })
 	if index < 0 || n.ctx.Err() != nil {
 		*n.isChecking(isForRenewals) = false
 		return 0, false
 	}
-	oldest := n.watches[index]
+	oldest := n.awaitedReplies[index]
 	limit := max(oldest.limit, 2*minSilence)
 	if !isForRenewals {
 		// The health checks of hundreds of clients could fill a slow server's time by themselves.
@@ -135,17 +135,17 @@ func (n *node) abortOverdue(before time.Time, fresh *connection) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	isNeeded := false
-	for _, w := range slices.Clone(n.watches) {
-		if !w.isOverdue || w.began.After(before) {
+	for _, a := range slices.Clone(n.awaitedReplies) {
+		if !a.isOverdue || a.began.After(before) {
 			continue
 		}
-		if w.conn != nil {
-			n.endEra(w.conn)
+		if a.conn != nil {
+			n.endEra(a.conn)
 			isNeeded = true
 		}
-		w.wasAborted = true
-		w.abort()
-		n.forget(w)
+		a.wasAborted = true
+		a.abort()
+		n.forget(a)
 	}
 	if isNeeded && fresh.isOpen && len(n.idle) == 0 {
 		fresh.era = n.era
@@ -160,16 +160,16 @@ func (n *node) abortOverdue(before time.Time, fresh *connection) bool {
 func (n *node) hasOverdue() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return slices.ContainsFunc(n.watches, func(w *watch) bool { return w.isOverdue })
+	return slices.ContainsFunc(n.awaitedReplies, func(a *awaitedReply) bool { return a.isOverdue })
 }
 
 // The methods below need n.mu.
 
 func (n *node) planTick(now time.Time) {
 	n.nextTick = now.Add(tickInterval)
-	for _, w := range n.watches {
-		if !w.isOverdue && w.due.Before(n.nextTick) {
-			n.nextTick = w.due
+	for _, a := range n.awaitedReplies {
+		if !a.isOverdue && a.due.Before(n.nextTick) {
+			n.nextTick = a.due
 		}
 	}
 	if n.ticker == nil {
@@ -194,23 +194,23 @@ func (n *node) isChecking(isForRenewals bool) *bool {
 	return &n.isCheckingForOthers
 }
 
-func (n *node) forget(w *watch) {
-	if index := slices.Index(n.watches, w); index >= 0 {
-		n.watches = slices.Delete(n.watches, index, index+1)
+func (n *node) forget(a *awaitedReply) {
+	if index := slices.Index(n.awaitedReplies, a); index >= 0 {
+		n.awaitedReplies = slices.Delete(n.awaitedReplies, index, index+1)
 	}
 }
 
 // isHeldBack reports whether a lane's next pipeline would only add to a backlog. Renewals and releases wait
 // for nothing but a connection that is on its way.
 func (n *node) isHeldBack(kind laneKind) bool {
-	for _, w := range n.watches {
-		if !w.isOverdue {
+	for _, a := range n.awaitedReplies {
+		if !a.isOverdue {
 			continue
 		}
-		if w.isForRequests() && kind == attempts {
+		if a.isForRequests() && kind == attempts {
 			return true
 		}
-		if w.isOpening && w.lane == kind && len(n.idle) == 0 {
+		if a.isOpening && a.lane == kind && len(n.idle) == 0 {
 			return true
 		}
 	}
