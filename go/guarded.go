@@ -203,8 +203,8 @@ func (l leases) admit(ctx context.Context, operation string, route dataRoute, ca
 	if ctx.Err() != nil {
 		return l.unapplied(operation, endOf(ctx))
 	}
-	err := l[0].lock.client.checkPlacement(ctx, route.client(), call.PlacedKeys)
-	if errors.As(err, new(misplaced)) {
+	err := l[0].lock.client.checkColocation(ctx, route.client(), call.ColocatedKeys)
+	if errors.As(err, new(notColocated)) {
 		return l.failure(operation, ErrInvalid, err)
 	}
 	if err != nil {

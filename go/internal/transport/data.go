@@ -87,7 +87,7 @@ func (a dataAttempt) mayPassLater(err error) bool {
 }
 
 func (t *Transport) tryData(ctx context.Context, attempt dataAttempt) (any, error) {
-	lock := attempt.call.PlacedKeys[0]
+	lock := attempt.call.ColocatedKeys[0]
 	primary := t.directory.primaryOf(lock)
 	if primary == nil {
 		return nil, &Failure{Outcome: NotSent, Cause: errNoPrimary}

@@ -44,8 +44,8 @@ type GuardedCall struct {
 	// GrantCount is the script's first argument, and MoreArgs are the others.
 	GrantCount string
 	MoreArgs   []any
-	// PlacedKeys are those of the locks and of the data, which must be on one server.
-	PlacedKeys []string
+	// ColocatedKeys are those of the locks and of the data, which must be on one server.
+	ColocatedKeys []string
 	// Receipt is empty for a read.
 	Receipt TouchReceipt
 	// Size is the approximate number of bytes, once [GuardedCall.Measure] has run.
@@ -101,7 +101,7 @@ func newGuardedCall(grants []GrantID, commands [][]any, keepsReceipt time.Durati
 	call.MoreArgs = []any{keepsReceipt.Milliseconds()}
 	var lockKeys []string
 	for _, grant := range grants {
-		call.PlacedKeys = append(call.PlacedKeys, grant.key)
+		call.ColocatedKeys = append(call.ColocatedKeys, grant.key)
 		lockKeys = append(lockKeys, grant.key, FenceKey(grant.key))
 		call.MoreArgs = append(call.MoreArgs, grant.Holder, grant.FencingToken)
 	}
@@ -116,7 +116,7 @@ func newGuardedCall(grants []GrantID, commands [][]any, keepsReceipt time.Durati
 		call.MoreArgs = append(call.MoreArgs, name, len(words)-2)
 		call.MoreArgs = append(call.MoreArgs, words[2:]...)
 	}
-	call.PlacedKeys = slices.Concat(call.PlacedKeys, call.Keys)
+	call.ColocatedKeys = slices.Concat(call.ColocatedKeys, call.Keys)
 	call.Keys = append(call.Keys, lockKeys...)
 	return call, nil
 }

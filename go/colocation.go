@@ -27,16 +27,16 @@ func checkDataClient(rdb redis.UniversalClient) error {
 	return nil
 }
 
-// misplaced says that two keys may be on different servers.
-type misplaced struct{ first, other, why string }
+// notColocated says that two keys may be on different servers.
+type notColocated struct{ first, other, why string }
 
-func (m misplaced) Error() string {
+func (m notColocated) Error() string {
 	return fmt.Sprintf("%.200q and %.200q %s; %s", m.first, m.other, m.why, wire.HashTagAdvice)
 }
 
-// checkPlacement returns [misplaced] unless all keys are on one server. After any other error, that is
+// checkColocation returns [notColocated] unless all keys are on one server. After any other error, that is
 // unknown.
-func (c *Client) checkPlacement(ctx context.Context, rdb redis.UniversalClient, keys []string) error {
+func (c *Client) checkColocation(ctx context.Context, rdb redis.UniversalClient, keys []string) error {
 	first := keys[0]
 	other := slices.IndexFunc(keys, func(key string) bool { return wire.HashedPart(key) != wire.HashedPart(first) })
 	if other < 0 {
@@ -46,7 +46,7 @@ func (c *Client) checkPlacement(ctx context.Context, rdb redis.UniversalClient, 
 	_, routesBySlot := rdb.(interface{ Options() *redis.ClusterOptions })
 	if c.isCluster || routesBySlot && c.primary.MasterName == "" {
 		if i := slices.IndexFunc(keys, func(key string) bool { return wire.KeySlot(key) != wire.KeySlot(first) }); i >= 0 {
-			return misplaced{first: first, other: keys[i], why: "are in different slots of the cluster"}
+			return notColocated{first: first, other: keys[i], why: "are in different slots of the cluster"}
 		}
 	}
 	if c.isCluster {
@@ -55,7 +55,7 @@ func (c *Client) checkPlacement(ctx context.Context, rdb redis.UniversalClient, 
 	doubt, err := c.suspectProxy(ctx, first)
 	if doubt != "" {
 		why := "have no common hash tag, and the server may be a proxy that shards keys, since " + doubt
-		return misplaced{first: first, other: keys[other], why: why}
+		return notColocated{first: first, other: keys[other], why: why}
 	}
 	return err
 }
