@@ -140,7 +140,7 @@ func (n *node) abortOverdue(before time.Time, fresh *connection) bool {
 			continue
 		}
 		if a.conn != nil {
-			n.endEra(a.conn)
+			n.endGeneration(a.conn)
 			isNeeded = true
 		}
 		a.wasAborted = true
@@ -148,7 +148,7 @@ func (n *node) abortOverdue(before time.Time, fresh *connection) bool {
 		n.forget(a)
 	}
 	if isNeeded && fresh.isOpen && len(n.idle) == 0 {
-		fresh.era = n.era
+		fresh.generation = n.generation
 		n.idle = append(n.idle, fresh)
 	} else {
 		fresh.close()

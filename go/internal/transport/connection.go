@@ -43,8 +43,8 @@ func (l link) roundTrip(ctx context.Context, commands ...*redis.Cmd) error {
 // that it has learned outlasts a reconnection.
 type connection struct {
 	link
-	node *node
-	era  int
+	node       *node
+	generation int
 
 	isOpen  bool
 	lastUse time.Time
@@ -64,7 +64,7 @@ func (n *node) newConnection() *connection {
 	link := n.transport.newLink(n.ctx, n.transport.Connector, n.address)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return &connection{link: link, node: n, era: n.era, proven: map[*wire.Script]bool{}}
+	return &connection{link: link, node: n, generation: n.generation, proven: map[*wire.Script]bool{}}
 }
 
 // open connects, and checks that the server is a primary and no stranger.

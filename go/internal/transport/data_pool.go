@@ -14,9 +14,9 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-// dataPool has a node's connections for data during one era. Their delays and failures do not count for the lanes.
+// dataPool has a node's connections for data during one generation. Their delays and failures do not count for the lanes.
 type dataPool struct {
-	// ctx ends with the era, and closes all connections.
+	// ctx ends with the generation, and closes all connections.
 	ctx   context.Context
 	close context.CancelFunc
 	inUse chan struct{}
