@@ -44,13 +44,13 @@ func ClaimByQuery(query Query, dialect Dialect, grants []wire.GrantID) error {
 }
 
 func (f queryFence) claimInPostgreSQL(grants []wire.GrantID) error {
-	// The mark is read before the write, since some libraries commit after each write, and only then.
+	// The stamp is read before the write, since some libraries commit after each write, and only then.
 	first := grants[0]
-	mark := wire.StartMark
-	seen, err := f.number(first, first.ReadMark(f.nonce, mark))
-	if err == nil && seen == wire.NoMark {
-		mark = wire.IDMark
-		seen, err = f.number(first, first.ReadMark(f.nonce, mark))
+	stamp := wire.StartStamp
+	seen, err := f.number(first, first.ReadStamp(f.nonce, stamp))
+	if err == nil && seen == wire.NoStamp {
+		stamp = wire.IDStamp
+		seen, err = f.number(first, first.ReadStamp(f.nonce, stamp))
 	}
 	if err != nil {
 		return err
@@ -59,7 +59,7 @@ func (f queryFence) claimInPostgreSQL(grants []wire.GrantID) error {
 		return err
 	}
 	return forEach(grants, func(g wire.GrantID) error {
-		return f.judge(g, g.VerdictInPostgreSQL(f.nonce, mark, seen))
+		return f.judge(g, g.VerdictInPostgreSQL(f.nonce, stamp, seen))
 	})
 }
 

@@ -60,13 +60,13 @@ func LockRowsInMySQL(grants []GrantID) string {
 // ReadTurn gives the row's turn in the snapshot, or -1.
 func (g GrantID) ReadTurn(nonce int64) string { return g.selectNumber(nonce, "turn", -1, g.source()) }
 
-// ReadMark gives [StartMark] or [IDMark]. It names the row, so that a sharded database asks the server that
+// ReadStamp gives [StartStamp] or [IDStamp]. It names the row, so that a sharded database asks the server that
 // will give the verdict.
-func (g GrantID) ReadMark(nonce int64, mark string) string {
-	// A pooler may send a plain read to a standby, whose transaction has another mark. No fence is negative, so
+func (g GrantID) ReadStamp(nonce int64, stamp string) string {
+	// A pooler may send a plain read to a standby, whose transaction has another stamp. No fence is negative, so
 	// this locks no row for which the write could wait, if the function uses two connections.
 	lockingRead := fmt.Sprintf("SELECT 1 FROM %s AND fence < 0 FOR UPDATE SKIP LOCKED", g.source())
-	return fmt.Sprintf("SELECT %d + %s AS tenure FROM (SELECT COUNT(*) FROM (%s) g) f", nonce, mark, lockingRead)
+	return fmt.Sprintf("SELECT %d + %s AS tenure FROM (SELECT COUNT(*) FROM (%s) g) f", nonce, stamp, lockingRead)
 }
 
 // Probe is a write that [RollBackProbe] must undo. Its result differs from that of a claim.
@@ -80,12 +80,12 @@ func (g GrantID) Claim(seenTurn int64) string {
 		g.FencingToken, g.Holder, g.RowName(), seenTurn)
 }
 
-// VerdictInPostgreSQL gives [Fenced] if the mark still has the value that was seen, or else [NoTransaction].
-func (g GrantID) VerdictInPostgreSQL(nonce int64, mark string, seen int64) string {
+// VerdictInPostgreSQL gives [Fenced] if the stamp still has the value that was seen, or else [NoTransaction].
+func (g GrantID) VerdictInPostgreSQL(nonce int64, stamp string, seen int64) string {
 	// The row may be from an earlier fence of this holder, if the function has hidden an error of the write.
 	// Waiting for it could mean waiting for the function's own pool.
 	locked := fmt.Sprintf("(SELECT fence, holder FROM %s FOR UPDATE SKIP LOCKED) f", g.source())
-	cases := fmt.Sprintf("WHEN fence = %d AND %s = %d THEN %d", g.FencingToken, mark, seen, Fenced)
+	cases := fmt.Sprintf("WHEN fence = %d AND %s = %d THEN %d", g.FencingToken, stamp, seen, Fenced)
 	return g.selectVerdict(nonce, cases, NoTransaction, locked)
 }
 
@@ -121,16 +121,16 @@ const (
 	OldSnapshot   = -2
 )
 
-// The marks of a transaction on PostgreSQL, modulo the 2^40 that an answer has room for.
+// The stamps of a transaction on PostgreSQL, modulo the 2^40 that an answer has room for.
 const (
-	// StartMark is its start in microseconds. It is NoMark until the clock has moved on, since the next
+	// StartStamp is its start in microseconds. It is NoStamp until the clock has moved on, since the next
 	// transaction could have the same.
-	StartMark = "CASE WHEN clock_timestamp() = CURRENT_TIMESTAMP THEN -1 ELSE " +
+	StartStamp = "CASE WHEN clock_timestamp() = CURRENT_TIMESTAMP THEN -1 ELSE " +
 		"MOD(CAST(EXTRACT(EPOCH FROM CURRENT_TIMESTAMP) * 1000000 AS BIGINT), 1099511627776) END"
-	NoMark = -1
+	NoStamp = -1
 
-	// IDMark is for such a coarse clock. Not every database with PostgreSQL's protocol has it.
-	IDMark = "MOD(txid_current(), 1099511627776)"
+	// IDStamp is for such a coarse clock. Not every database with PostgreSQL's protocol has it.
+	IDStamp = "MOD(txid_current(), 1099511627776)"
 )
 
 // The statements that show whether a transaction is open.
