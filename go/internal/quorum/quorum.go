@@ -104,17 +104,17 @@ func (q *Quorum) Close() {
 
 // clockMicros is the median of the servers' clocks, or this host's clock until they have reported theirs.
 func (q *Quorum) clockMicros() int64 {
-	leads := make([]int64, 0, 8)
+	offsets := make([]int64, 0, 8)
 	for _, s := range q.servers {
-		if lead := s.clockLead.Load(); lead != 0 {
-			leads = append(leads, lead)
+		if offset := s.clockOffset.Load(); offset != 0 {
+			offsets = append(offsets, offset)
 		}
 	}
-	if len(leads) == 0 {
+	if len(offsets) == 0 {
 		return time.Now().UnixMicro()
 	}
-	slices.Sort(leads)
-	return now().Microseconds() + leads[(len(leads)-1)/2]
+	slices.Sort(offsets)
+	return now().Microseconds() + offsets[(len(offsets)-1)/2]
 }
 
 // now reads the lease clock.

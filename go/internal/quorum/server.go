@@ -20,8 +20,8 @@ type server struct {
 	database  int
 	isDurable bool
 
-	// clockLead is by how many microseconds its clock leads the lease clock. It is zero before the first vote.
-	clockLead atomic.Int64
+	// clockOffset is by how many microseconds its clock leads the lease clock. It is zero before the first vote.
+	clockOffset atomic.Int64
 	// outage is why the last request got no answer, and nil after an answer.
 	outage atomic.Pointer[error]
 	// These are times of the lease clock.
@@ -60,7 +60,7 @@ func (c *claim) read(index int, result transport.Result, err error) reply {
 		s.outage.Store(nil)
 	}
 	if r.Ballot != nil && r.Ballot.Clock > 0 {
-		s.clockLead.Store(r.Ballot.Clock - now().Microseconds())
+		s.clockOffset.Store(r.Ballot.Clock - now().Microseconds())
 	}
 	if err == nil {
 		r.key, r.err = judge(result.Answer, c.terms.MaxTTL)

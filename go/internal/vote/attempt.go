@@ -170,7 +170,7 @@ func (a *Attempt) agreeable(needed int) int64 {
 		}
 	}
 	slices.Sort(tokens)
-	limit := tokens[needed-1] + maxLead
+	limit := tokens[needed-1] + maxClockDistance
 	return slices.Max(slices.DeleteFunc(tokens, func(token int64) bool { return token > limit }))
 }
 
@@ -193,7 +193,7 @@ func (a *Attempt) count(matches func(voter) bool) (found int) {
 
 // Proposal is the fencing token that all servers are likely to grant, given the largest that was seen and their clock.
 func Proposal(seen, clockMicros int64) int64 {
-	if seen > clockMicros+maxLead {
+	if seen > clockMicros+maxClockDistance {
 		return clockMicros
 	}
 	return min(max(seen+1, clockMicros), maxToken)
@@ -202,8 +202,8 @@ func Proposal(seen, clockMicros int64) int64 {
 const (
 	// maxConfirmations rounds cover a lost reply, and a lost grant with the largest token.
 	maxConfirmations = 2
-	// maxLead is an hour in microseconds. A damaged counter must not spread to the other servers.
-	maxLead = 3600 * 1000 * 1000
+	// maxClockDistance is an hour in microseconds. A damaged counter must not spread to the other servers.
+	maxClockDistance = 3600 * 1000 * 1000
 	// maxToken is the largest fencing token, since the numbers of Lua have 53 bits.
 	maxToken = 1<<53 - 1
 )
