@@ -25,14 +25,14 @@ func (q *localQueue) turnAway(ctx context.Context) error {
 	q.mu.Unlock()
 	if isOverloaded {
 		// It may have spent its time waiting for a processor.
-		return q.lock.interrupted(ctx, q.evidence(ctx, 0))
+		return q.lock.interrupted(ctx, q.waitError(ctx, 0))
 	}
 	return q.lock.unknown(endOf(ctx))
 }
 
-// evidence returns why a call had no lock when its context ended. If the local queue has not seen the lock
+// waitError returns why a call had no lock when its context ended. If the local queue has not seen the lock
 // recently, one admitted caller asks for all.
-func (q *localQueue) evidence(ctx context.Context, limit time.Duration) error {
+func (q *localQueue) waitError(ctx context.Context, limit time.Duration) error {
 	at := time.Now()
 	if deadline, hasDeadline := ctx.Deadline(); hasDeadline && deadline.Before(at) {
 		// Thousands of goroutines with one deadline take a while to wake.
