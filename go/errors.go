@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+
+	"example.com/tenure/internal/wire"
 )
 
 // Each error of this package, except a [BatchError], matches exactly one of these with [errors.Is].
@@ -54,4 +56,58 @@ func endOf(ctx context.Context) error {
 		return fmt.Errorf("%w: %v", ctx.Err(), cause)
 	}
 	return ctx.Err()
+}
+
+// failure is the error of an operation, such as "acquiring", on this lock.
+func (l *Lock) failure(operation string, kind, cause error) error {
+	return &lockError{operation: operation, key: l.key, kind: kind, cause: cause}
+}
+
+// lockError is formatted only on demand, since every release ends its guard with one.
+type lockError struct {
+	operation, key string
+	kind, cause    error
+}
+
+func (e *lockError) Error() string {
+	return fmt.Sprintf("tenure: %s %.200q: %v: %v", e.operation, e.key, e.kind, e.cause)
+}
+
+func (e *lockError) Unwrap() []error { return []error{e.kind, e.cause} }
+
+// interrupted is the error of a wait that its context or Close has ended.
+func (l *Lock) interrupted(ctx context.Context, last error) error {
+	if ctx.Err() == nil {
+		return l.closedError()
+	}
+	if last == nil {
+		last = l.unknown(errUnanswered)
+	}
+	return &interruption{last: last, end: endOf(ctx)}
+}
+
+// interruption is formatted only on demand, since a sale turns away thousands of callers at once.
+type interruption struct{ last, end error }
+
+func (i *interruption) Error() string   { return i.last.Error() + ": " + i.end.Error() }
+func (i *interruption) Unwrap() []error { return []error{i.last, i.end} }
+
+// busy returns the error for a lock whose key has this value.
+func (l *Lock) busy(value string) error {
+	if l.client.holds(l.key) {
+		return l.busyByThisClient(value)
+	}
+	return l.failure("acquiring", ErrBusy, errors.New(wire.HolderOf(value)))
+}
+
+// busyByThisClient advises first to wait, since the holder is usually another goroutine.
+func (l *Lock) busyByThisClient(value string) error {
+	const advice = "; wait longer, or if the caller is the holder, pass its guard on, since a lock is not re-entrant"
+	return l.failure("acquiring", errHeldByThisClient, errors.New(wire.HolderOf(value)+advice))
+}
+
+func (l *Lock) unknown(cause error) error { return l.failure("acquiring", ErrUnavailable, cause) }
+
+func (l *Lock) closedError() error {
+	return l.failure("acquiring", ErrClosed, errors.New("open a new one"))
 }

@@ -174,3 +174,38 @@ func (g *gate) dismiss(who *caller) {
 
 // maxEntries bounds the attempts and undos of a sudden crowd of shares.
 const maxEntries = 256
+
+// byRank is a heap of callers, with the best one first.
+type byRank []*caller
+
+// first is nil if there is no caller.
+func (h byRank) first() *caller {
+	if len(h) == 0 {
+		return nil
+	}
+	return h[0]
+}
+
+func (h byRank) Len() int           { return len(h) }
+func (h byRank) Less(i, j int) bool { return h[i].isAhead(h[j]) }
+
+func (h byRank) Swap(i, j int) {
+	h[i], h[j] = h[j], h[i]
+	h[i].index = i
+	h[j].index = j
+}
+
+func (h *byRank) Push(value any) {
+	who := value.(*caller)
+	who.heap = h
+	who.index = len(*h)
+	*h = append(*h, who)
+}
+
+func (h *byRank) Pop() any {
+	last := len(*h) - 1
+	who := (*h)[last]
+	who.heap = nil
+	*h = slices.Delete(*h, last, last+1)
+	return who
+}

@@ -43,13 +43,6 @@ func (all *localQueues) enter(l *Lock) *localQueue {
 	return q
 }
 
-func (q *localQueue) leave() {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.users--
-	q.dropIfUnused()
-}
-
 // report returns what the release or the undo of a token that has waited tells the server.
 func (all *localQueues) report(r *release) wire.Timeouts {
 	all.mu.Lock()
@@ -90,51 +83,4 @@ func (all *localQueues) findOrAdd(l *Lock) *localQueue {
 		all.byLock[l.id()] = q
 	}
 	return q
-}
-
-// dropIfUnused needs q.mu. It keeps the local queue for as long as that knows something about the next callers.
-func (q *localQueue) dropIfUnused() {
-	if q.users > 0 {
-		return
-	}
-	end := q.overload.RemembersUntil()
-	// The usual case needs no clock.
-	if end.IsZero() || q.isClosed || !time.Now().Before(end) {
-		q.drop()
-		return
-	}
-	q.endIdleness()
-	// Nothing watches the lock any longer.
-	q.latest = observation{}
-	q.room = q.lock.share.holders()
-	q.expiry = time.AfterFunc(time.Until(end), q.expire)
-	q.idleEntry = q.idle.PushBack(q)
-	if q.idle.Len() > maxIdleQueues {
-		q.idle.Front().Value.(*localQueue).drop()
-	}
-}
-
-// drop needs q.mu.
-func (q *localQueue) drop() {
-	q.endIdleness()
-	delete(q.byLock, q.lock.id())
-}
-
-// endIdleness needs q.mu.
-func (q *localQueue) endIdleness() {
-	if q.idleEntry == nil {
-		return
-	}
-	q.expiry.Stop()
-	q.idle.Remove(q.idleEntry)
-	q.idleEntry = nil
-}
-
-func (q *localQueue) expire() {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	// A timer that was stopped too late may find a successor.
-	if q.byLock[q.lock.id()] == q {
-		q.dropIfUnused()
-	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"strings"
 	"sync"
@@ -109,6 +110,9 @@ func (l *Lock) Candidate() *Lock {
 	return &changed
 }
 
+// Logger returns the logger of the lock's client, for adapters whose callers drop errors.
+func (l *Lock) Logger() *slog.Logger { return l.client.logger }
+
 func (l *Lock) keys() wire.Keys {
 	return wire.Keys{Lock: l.key, Fence: l.fence, Queue: l.queue, IsShare: l.isShare()}
 }
@@ -177,23 +181,6 @@ func checkTTL(ttl time.Duration) error {
 	}
 	return nil
 }
-
-// failure is the error of an operation, such as "acquiring", on this lock.
-func (l *Lock) failure(operation string, kind, cause error) error {
-	return &lockError{operation: operation, key: l.key, kind: kind, cause: cause}
-}
-
-// lockError is formatted only on demand, since every release ends its guard with one.
-type lockError struct {
-	operation, key string
-	kind, cause    error
-}
-
-func (e *lockError) Error() string {
-	return fmt.Sprintf("tenure: %s %.200q: %v: %v", e.operation, e.key, e.kind, e.cause)
-}
-
-func (e *lockError) Unwrap() []error { return []error{e.kind, e.cause} }
 
 var defaultLabel = sync.OnceValue(func() string {
 	// Without a name, the process id must do.

@@ -2,7 +2,9 @@ package tenure
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -76,4 +78,100 @@ func limitWait[G anyGuard](wait time.Duration, acquire func(ctx context.Context,
 		defer cancel()
 		return acquire(ctx, true)
 	}
+}
+
+// SplitError separates an error of this lock's [Lock.Run], [Lock.TryRun] or [Lock.RunWithin], which the
+// caller may have wrapped. [errors.Is] alone cannot do that, since the work may return the error of
+// another lock, or the error of a context.
+//
+// If ofLock matches [ErrLost], the work has run, and the lease ended meanwhile. Any other ofLock says that
+// the work was skipped. ofWork is what the work has returned. If that was the loss, both results have it.
+func (l *Lock) SplitError(err error) (ofLock, ofWork error) { return splitError(l, err) }
+
+// SplitError is [Lock.SplitError] for the set. An error of any of its locks is the set's.
+func (s *LockSet) SplitError(err error) (ofLock, ofWork error) { return splitError(s, err) }
+
+// anyLock is a [Lock] or a [LockSet].
+type anyLock interface{ members() []*Lock }
+
+func (l *Lock) members() []*Lock { return []*Lock{l} }
+
+func (s *LockSet) members() []*Lock { return s.locks }
+
+// runError is the result of a run, unless that is just the work's error, which callers compare with ==.
+type runError struct {
+	lock           anyLock
+	ofLock, ofWork error
+}
+
+func (e *runError) Error() string { return errors.Join(e.ofWork, e.ofLock).Error() }
+
+func (e *runError) Unwrap() []error {
+	return slices.DeleteFunc([]error{e.ofWork, e.ofLock}, func(err error) bool { return err == nil })
+}
+
+// resultOfRun combines the errors of the work and of the release.
+func resultOfRun(lock anyLock, ofWork, released error) error {
+	if errors.Is(released, ErrLost) && lossIn(lock, ofWork) == nil {
+		return &runError{lock: lock, ofLock: released, ofWork: ofWork}
+	}
+	if runErrorIn(lock, ofWork) != nil {
+		// The work has tried this very lock again. That failure must not pass for this run's.
+		return &runError{lock: lock, ofLock: lossIn(lock, ofWork), ofWork: ofWork}
+	}
+	return ofWork
+}
+
+func splitError(lock anyLock, err error) (ofLock, ofWork error) {
+	if own := runErrorIn(lock, err); own != nil {
+		return own.ofLock, own.ofWork
+	}
+	return lossIn(lock, err), err
+}
+
+// runErrorIn compares clients and keys, since each call of [Client.Lock] or [Lock.Reader] makes a new lock.
+func runErrorIn(lock anyLock, err error) *runError {
+	return findError(err, func(found *runError) bool {
+		isSame := func(a, b *Lock) bool { return a.client == b.client && a.key == b.key }
+		return slices.EqualFunc(found.lock.members(), lock.members(), isSame)
+	})
+}
+
+// lossIn returns the loss of this lock if the work's error reports it, and otherwise nil.
+func lossIn(lock anyLock, ofWork error) error {
+	if !errors.Is(ofWork, ErrLost) {
+		return nil
+	}
+	isLoss := func(found *lockError) bool { return errors.Is(found.kind, ErrLost) }
+	if findError(ofWork, isLoss) == nil {
+		// The work has returned ErrLost itself, which can only mean its own lock.
+		return ErrLost
+	}
+	own := findError(ofWork, func(found *lockError) bool {
+		return isLoss(found) && slices.ContainsFunc(lock.members(), func(l *Lock) bool { return l.key == found.key })
+	})
+	if own == nil {
+		return nil
+	}
+	return own
+}
+
+// findError is [errors.As] with a condition. It returns nil if no error matches.
+func findError[E *runError | *lockError](err error, matches func(E) bool) E {
+	if found, isOfType := any(err).(E); isOfType && matches(found) {
+		return found
+	}
+	var causes []error
+	switch wrapper := err.(type) {
+	case interface{ Unwrap() error }:
+		causes = []error{wrapper.Unwrap()}
+	case interface{ Unwrap() []error }:
+		causes = wrapper.Unwrap()
+	}
+	for _, cause := range causes {
+		if found := findError(cause, matches); found != nil {
+			return found
+		}
+	}
+	return nil
 }

@@ -1,13 +1,10 @@
 package tenure
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"math"
 	"slices"
-
-	"example.com/tenure/internal/wire"
 )
 
 // share is the part of a lock that a permit holder or a reader takes.
@@ -66,22 +63,6 @@ func (s share) check(options Options) error {
 		return errors.New("readers and permit holders have no MinHold; leave it unset")
 	}
 	return nil
-}
-
-// serveShares lets in those who waited behind a writer that has left the queue. Only the scripts of
-// shares do that, so it releases a share that nobody has.
-func (r *release) serveShares(ctx context.Context, answer wire.Answer) {
-	if !r.mustServeShares(answer) {
-		return
-	}
-	reader := r.lock.Reader()
-	unused := &release{lock: reader, session: r.session, token: reader.newToken()}
-	// After an error, the next renewal or poll of a share admits them.
-	_, _ = unused.send(ctx)
-}
-
-func (r *release) mustServeShares(answer wire.Answer) bool {
-	return r.entry != "" && answer.Holder == wire.SharedValue
 }
 
 const (

@@ -120,6 +120,8 @@ func (q *localQueue) answerTimeout() time.Duration {
 	return undoTimeout
 }
 
+var errSlowServer = errors.New("the server is slow, so this call has sent nothing; try again later, or wait longer")
+
 var errUnanswered = errors.New("the server has not answered yet")
 
 const (
