@@ -3,7 +3,10 @@ package tenure
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
+	"reflect"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -458,6 +461,218 @@ func TestAnIdleClientKeepsOneConnection(t *testing.T) {
 			w.check(s.connections.Load() >= 10, "%d connections have outlasted a pause", s.connections.Load())
 			time.Sleep(2 * time.Minute)
 			w.check(s.connections.Load() == 1, "%d connections are still open", s.connections.Load())
+		}
+	})
+}
+
+func TestReadAllIsOneRequestWithTheRepliesOfSingleReads(t *testing.T) {
+	everywhere(t, func(w *world) {
+		s := w.seller()
+		missing := []any{"GET", s.stock + ":none"}
+		fields := []any{"HMGET", s.stock + ":none", "a", "b"}
+		mixed := [][]any{missing, {"GET", s.stock}, fields, {"TYPE", s.stock}, {"EXISTS", s.stock}, missing}
+		for _, reads := range [][][]any{{missing}, {fields}, {missing, missing}, mixed} {
+			before := s.count(wire.GuardedScript)
+			replies, err := s.guard.Data().ReadAll(w.Context(), reads...)
+			w.ok(err)
+			w.check(len(replies) == len(reads), "%v gave %v", reads, replies)
+			w.check(s.count(wire.GuardedScript) == before+1, "%v took several requests", reads)
+			for i, reply := range replies {
+				wanted := redis.NewCmd(w.Context(), reads[i]...)
+				err := w.admin.Process(w.Context(), wanted)
+				w.check(reply.Err() == err && reflect.DeepEqual(reply.Val(), wanted.Val()), "got %v, want %v", reply, wanted)
+			}
+		}
+	})
+}
+
+func TestReadAllFailsAsAWhole(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		s := w.seller()
+		get := []any{"GET", s.stock}
+		failure := func(reads ...[]any) error {
+			replies, err := s.guard.Data().ReadAll(w.Context(), reads...)
+			w.check(replies == nil, "there are replies beside %v", err)
+			return err
+		}
+		for errorText, reads := range map[string][][]any{
+			"the read is empty":           nil,
+			"the limit is 10000":          slices.Repeat([][]any{get}, 10_001),
+			"32 MiB":                      {get, {"HGET", s.stock, strings.Repeat("x", wire.MaxDataSize)}},
+			"command 2 must begin":        {get, nil},
+			"command 2 (DECR) is not":     {get, {"DECR", s.stock}},
+			"command 2 (LLEN) has failed": {get, {"LLEN", s.stock}},
+		} {
+			err := failure(reads...)
+			w.fails(err, ErrInvalid)
+			w.mentions(err, errorText)
+		}
+		w.pretend(answering("evalsha "+wire.GuardedScript.Hash, []any{"one"}))
+		w.fails(failure(get, get), ErrUnavailable)
+		w.pretend(nil)
+		w.expire(w.key)
+		w.fails(failure(get, get), ErrLost, ErrRefused)
+	})
+}
+
+// A WAIT travels behind a commit, and counts only if that copy has written.
+
+func (w *world) replicatedSeller() seller {
+	w.pretend(answering("wait", "1"))
+	u := w.user()
+	u.apply(WithReplicas(1))
+	return w.sellerAs(u)
+}
+
+// replicaAnswers gives the WAITs behind a commit their replies in turn, and then "1", as Valkey does on a
+// connection that has written nothing.
+type replicaAnswers struct {
+	// refusal, if set, answers the first copy of the commit.
+	refusal      any
+	behindCommit []any
+	behindTouch  string
+}
+
+func (r *replicaAnswers) answer(_ string, c command) any {
+	switch {
+	case c.calls(wire.GuardedScript):
+		refusal := r.refusal
+		r.refusal = nil
+		return refusal
+	case c[0] != "wait":
+		return nil
+	case c[2] != "100":
+		return r.behindTouch
+	case len(r.behindCommit) == 0:
+		return "1"
+	default:
+		reply := r.behindCommit[0]
+		r.behindCommit = r.behindCommit[1:]
+		return reply
+	}
+}
+
+// needsReceipt checks that a commit is applied once, and that the WAIT behind its receipt decides the outcome.
+func needsReceipt(t *testing.T, answers replicaAnswers, prepare func(seller)) {
+	for _, count := range []string{"0", "1"} {
+		onOneServer(t, func(w *world) {
+			s := w.replicatedSeller()
+			prepare(s)
+			answers := answers
+			answers.behindTouch = count
+			w.pretend(answers.answer)
+			err := s.deduct()
+			if count == "1" {
+				w.ok(err)
+			} else {
+				w.fails(err, ErrUnavailable)
+				w.mentions(err, "may have been applied")
+			}
+			s.has(9)
+		})
+	}
+}
+
+func TestAConfirmedCommitTakesOneRoundTrip(t *testing.T) {
+	everywhere(t, func(w *world) {
+		s := w.replicatedSeller()
+		waits := s.countNamed("wait")
+		w.ok(s.read())
+		s.setLatency(10 * time.Millisecond)
+		began := time.Now()
+		w.ok(s.deduct())
+		w.check(time.Since(began) == 10*time.Millisecond, "the commit took %v", time.Since(began))
+		w.check(s.countNamed("wait") == waits+1, "there were %d WAITs", s.countNamed("wait")-waits)
+
+		w.fails(s.store(struct{}{}), ErrInvalid)
+		w.ok(s.store("no number"))
+		w.mentions(s.deduct(), "command 1 (DECR) has failed")
+		w.expire(w.key)
+		w.fails(s.deduct(), ErrLost, ErrRefused)
+	})
+}
+
+func TestAResentCommitIsConfirmedOnlyThroughItsReceipt(t *testing.T) {
+	needsReceipt(t, replicaAnswers{}, func(s seller) { s.set(first(wire.GuardedScript, always(loseReply))) })
+}
+
+func TestTheWaitBehindARefusedCopyConfirmsNothing(t *testing.T) {
+	demoted := wire.Refusal("UNBLOCKED force unblock from blocking operation, instance state changed")
+	address := oneServer().Addrs[0]
+	for _, errorText := range []string{"NOSCRIPT No matching script", "MOVED 1 " + address, "ASK 1 " + address, "TRYAGAIN later"} {
+		t.Run(strings.Fields(errorText)[0], func(t *testing.T) {
+			needsReceipt(t, replicaAnswers{refusal: wire.Refusal(errorText), behindCommit: []any{"1", demoted}}, func(seller) {})
+		})
+	}
+}
+
+func TestAShortRefusedOrLostWaitLeavesTheConfirmationToTheReceipt(t *testing.T) {
+	for _, reply := range []any{"0", "OK", wire.Refusal("ERR try later"), unanswered{}} {
+		needsReceipt(t, replicaAnswers{behindCommit: []any{reply}}, func(seller) {})
+	}
+}
+
+func TestAServerThatMayBeAProxyConfirmsThroughTheReceipt(t *testing.T) {
+	needsReceipt(t, replicaAnswers{}, func(s seller) {
+		s.pretend(answering("hello", wire.Refusal("ERR unknown command 'hello'")))
+		s.ok(s.read())
+	})
+	needsReceipt(t, replicaAnswers{}, func(s seller) { s.user.apply(WithoutBatches()) })
+}
+
+func TestAWaitCountsOnlyAtAnUnchangedPrimary(t *testing.T) {
+	runWorld(t, cluster(), func(w *world) {
+		s := w.replicatedSeller()
+		source := s.user.primary.PrimaryOf(w.key)
+		ranges, err := w.admin.ClusterSlots(w.Context()).Result()
+		w.ok(err)
+		// Each primary gets the slots of another, so the source keeps its connections.
+		var rotated []any
+		for i, slots := range ranges {
+			owner := ranges[(i+1)%len(ranges)].Nodes[0]
+			rotated = append(rotated, []any{fmt.Sprint(slots.Start), fmt.Sprint(slots.End), append(hostAndPort(owner.Addr), owner.ID)})
+		}
+		s.set(first(wire.GuardedScript, func(command) verdict {
+			time.Sleep(900 * time.Millisecond)
+			return pass
+		}))
+		sale := inBackground(s.deduct)
+
+		w.pretend(func(address string, c command) any {
+			if c.calls(wire.TouchReceiptScript) {
+				return wire.Refusal("MOVED 1 " + address)
+			}
+			if c[0] == "wait" {
+				return "1"
+			}
+			return answering("cluster slots", rotated)(address, c)
+		})
+		s.user.primary.Refresh()
+
+		err = <-sale
+		w.check(s.user.primary.PrimaryOf(w.key) != source, "the slot has not moved")
+		w.fails(err, ErrUnavailable)
+		w.mentions(err, "has migrated")
+	})
+}
+
+func TestASlowReplicaDelaysNoRead(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		s := w.replicatedSeller()
+		s.set(func(c command) verdict {
+			if c[0] == "wait" && c[2] == "100" {
+				time.Sleep(100 * time.Millisecond)
+			}
+			return pass
+		})
+		var commits []<-chan error
+		for i := range 2 * transport.MaxDataConnections {
+			guard := w.hold(s.user.Lock(fmt.Sprintf("{%s}:%d", w.key, i), Options{TTL: ttl}))
+			commits = append(commits, inBackground(func() error { return s.deductIn(w.Context(), guard.Data()) }))
+		}
+		w.ok(s.guard.Data().Read(w.deadline(time.Millisecond), "GET", s.stock).Err())
+		for _, commit := range commits {
+			w.ok(<-commit)
 		}
 	})
 }

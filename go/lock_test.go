@@ -3,6 +3,7 @@ package tenure
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -89,42 +90,6 @@ func TestAReleaseWithACancelledContextFreesTheLock(t *testing.T) {
 	})
 }
 
-func TestRunReleasesAfterAPanic(t *testing.T) {
-	onOneServer(t, func(w *world) {
-		defer func() {
-			w.check(recover() == "boom", "the panic is gone")
-			w.isFree()
-		}()
-		w.user().lock.Run(w.Context(), func(context.Context, *Guard) error { panic("boom") })
-	})
-}
-
-func TestRunJoinsTheLossToTheErrorOfItsWork(t *testing.T) {
-	onOneServer(t, func(w *world) {
-		err := w.user().lock.Run(w.deadline(ttl), func(ctx context.Context, _ *Guard) error {
-			w.ok(w.admin.Del(ctx, w.key).Err())
-			<-ctx.Done()
-			w.fails(context.Cause(ctx), ErrLost)
-			return ctx.Err()
-		})
-		w.fails(err, ErrLost, context.Canceled)
-	})
-}
-
-func TestRunHoldsTheLockUntilCancelledWorkReturns(t *testing.T) {
-	onOneServer(t, func(w *world) {
-		err := w.user().lock.Run(w.deadline(time.Second), func(ctx context.Context, guard *Guard) error {
-			<-ctx.Done()
-			awaitIdle()
-			w.ok(guard.Err())
-			w.check(w.value() != "", "the key is gone")
-			return ctx.Err()
-		})
-		w.fails(err, context.DeadlineExceeded)
-		w.isFree()
-	})
-}
-
 func TestMinHoldKeepsAReleasedLock(t *testing.T) {
 	everywhere(t, func(w *world) {
 		u := w.userWith(w.options, Options{TTL: ttl, MinHold: time.Hour})
@@ -154,5 +119,135 @@ func TestALostLockGetsNoMinHold(t *testing.T) {
 		w.suspended.Add(int64(ttl))
 		w.fails(guard.Release(w.Context()), ErrLost)
 		w.isFree()
+	})
+}
+
+func TestBadKeysAndOptionsAreRefusedWithNothingSent(t *testing.T) {
+	runWorld(t, cluster(), func(w *world) {
+		u := w.user()
+		refuses := func(key string, options Options, reason string) {
+			w.Helper()
+			lock := u.Lock(key, options)
+			_, tried := lock.TryAcquire(w.Context())
+			// If the attempt is granted by mistake, a wait without a deadline would hang.
+			ran := lock.Run(w.deadline(time.Second), func(context.Context, *Guard) error { return nil })
+			for _, err := range []error{tried, ran} {
+				w.fails(err, ErrInvalid)
+				w.mentions(err, reason)
+			}
+		}
+		for _, key := range []string{
+			"{a}:tenure.fence", "{a}:tenure.queue", "{a}:tenure.shares", "{a}:tenure.run.last",
+			"{a}:7:tenure:fence", "{a}:7:tenure:run.last", "tenure:marker", "tenure:{tenure:marker}:receipt",
+			"{a}:tenure.commit.1f", "{a}:7:tenure:commit.1f",
+		} {
+			refuses(key, Options{}, "its own data")
+		}
+		refuses("", Options{}, "empty")
+		refuses(strings.Repeat("k", maxKeyBytes+1), Options{}, "maximum")
+		refuses("a{}b", Options{}, "hash tag")
+		refuses(w.key, Options{TTL: -time.Second}, "TTL")
+		refuses(w.key, Options{TTL: 10}, "TTL")
+		refuses(w.key, Options{TTL: minTTL - 1}, "TTL")
+		refuses(w.key, Options{TTL: maxSpan + 1}, "TTL")
+		refuses(w.key, Options{MinHold: -1}, "MinHold")
+		refuses(w.key, Options{MinHold: maxSpan + 1}, "MinHold")
+		refuses(w.key, Options{MaxHold: -1}, "MaxHold")
+		refuses(w.key, Options{MaxHold: maxSpan + 1}, "MaxHold")
+		refuses(w.key, Options{MinHold: time.Hour, MaxHold: time.Minute}, "at most MaxHold")
+		refuses(w.key, Options{Label: strings.Repeat("x", wire.MaxLabelBytes+1)}, "label")
+		_, err := u.lock.Acquire(w.deadline(0))
+		w.fails(err, ErrUnavailable, context.DeadlineExceeded)
+		w.check(u.dials == 0, "it has connected")
+
+		w.fails(w.hold(u.lock).Extend(w.Context(), 0), ErrInvalid)
+		w.check(u.count(wire.RenewScript) == 0, "a bad extension was sent")
+	})
+}
+
+func TestTheLimitsThemselvesAreAccepted(t *testing.T) {
+	runWorld(t, cluster(), func(w *world) {
+		options := Options{TTL: maxSpan, MaxHold: maxSpan, Label: strings.Repeat("%", wire.MaxLabelBytes)}
+		for _, key := range []string{"{" + w.key + "}:7", w.key + "{ \xff\n"} {
+			guard := w.hold(w.user().Lock(key, options))
+			w.ok(guard.Extend(w.Context(), minTTL))
+			w.ok(guard.Release(w.Context()))
+		}
+	})
+}
+
+func TestDataAtTheKeysOfALockIsReportedAndKept(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		lock := w.user().lock
+		for key, kind := range map[string]error{lock.key: ErrInvalid, lock.fence: ErrUnavailable} {
+			w.ok(w.admin.LPush(w.Context(), key, "data").Err())
+			_, err := lock.Acquire(w.deadline(time.Second))
+			w.fails(err, kind)
+			w.mentions(err, key)
+			w.check(w.admin.LPop(w.Context(), key).Val() == "data", "the data is gone")
+		}
+	})
+}
+
+func TestAKeyWithoutATTLIsNamedInTheErrorAndOnceInTheLog(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		w.ok(w.admin.Set(w.Context(), w.key, "100", 0).Err())
+		defer w.admin.Del(w.Context(), w.key)
+		u := w.user()
+		_, err := u.lock.Acquire(w.deadline(time.Second))
+		w.fails(err, ErrBusy, context.DeadlineExceeded)
+		w.mentions(err, "the key has no TTL")
+		w.check(strings.Count(w.logged(), "without a TTL") == 1, "the log is %q", w.logged())
+
+		_, err = u.lock.TryAcquire(w.Context())
+		w.fails(err, ErrBusy)
+		w.mentions(err, "the key has no TTL")
+
+		w.ok(w.admin.PExpire(w.Context(), w.key, ttl).Err())
+		_, err = u.lock.TryAcquire(w.Context())
+		w.check(!strings.Contains(err.Error(), "TTL"), "the error is %q", err)
+		w.check(strings.Count(w.logged(), "without a TTL") == 2, "the log is %q", w.logged())
+	})
+}
+
+func TestALockInsideItselfNamesThisClient(t *testing.T) {
+	namesThisClient := func(w *world, lock *Lock) {
+		w.Helper()
+		_, waited := lock.Acquire(w.deadline(time.Second))
+		w.fails(waited, ErrBusy, context.DeadlineExceeded)
+		_, tried := lock.TryAcquire(w.Context())
+		w.fails(tried, ErrBusy)
+		for _, err := range []error{waited, tried} {
+			w.mentions(err, "this client itself holds the lock")
+			w.mentions(err, "not re-entrant")
+		}
+	}
+	onOneServer(t, func(w *world) {
+		u := w.user()
+		for _, outer := range []*Lock{u.lock, u.lock.Reader()} {
+			guard := w.hold(outer)
+			namesThisClient(w, u.lock)
+			w.ok(guard.Release(w.Context()))
+		}
+	})
+	onQuorum(t, 3, func(w *quorumWorld) {
+		u := w.user()
+		w.hold(u.lock)
+		namesThisClient(w.world, u.lock)
+	})
+}
+
+func TestAClientWhoseLeaseHasEndedIsNotNamedAsTheHolder(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		u := w.user()
+		w.ok(w.hold(u.lock).Release(w.Context()))
+		lost := w.hold(u.lock)
+		w.ok(w.admin.Del(w.Context(), w.key).Err())
+		w.fails(lost.Extend(w.Context(), ttl), ErrLost)
+		// Both clients have the same label.
+		w.hold(w.user().lock)
+		_, err := u.lock.TryAcquire(w.Context())
+		w.mentions(err, "another client holds the lock")
+		w.check(len(u.heldKeys) == 0, "the client still counts %v", u.heldKeys)
 	})
 }

@@ -83,3 +83,50 @@ func TestOpenLikeKeepsOnConnect(t *testing.T) {
 		w.fails(err, ErrBusy)
 	})
 }
+
+func TestOpenRefusesWhatItDoesNotOffer(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		n := w.newNetwork()
+		address := w.options.Addrs[0]
+		for reason, options := range map[string]redis.UniversalOptions{
+			"quorum":     {Addrs: []string{address, address, address}},
+			"is missing": {},
+			"in Addrs":   {Addrs: []string{""}},
+			"database 0": {Addrs: []string{address}, IsClusterMode: true, DB: 1},
+		} {
+			options.Dialer = n.dial
+			options.Password = password
+			_, err := Open(options)
+			w.fails(err, ErrInvalid)
+			w.mentions(err, reason)
+		}
+		noSlots := func(context.Context) ([]redis.ClusterSlot, error) { return nil, nil }
+		for reason, model := range map[string]redis.UniversalClient{
+			"Ring":       redis.NewRing(&redis.RingOptions{Dialer: n.dial}),
+			"MasterName": redis.NewFailoverClient(&redis.FailoverOptions{SentinelAddrs: []string{address}, Dialer: n.dial}),
+			"slots":      redis.NewClusterClient(&redis.ClusterOptions{ClusterSlots: noSlots, Dialer: n.dial}),
+		} {
+			defer model.Close()
+			_, err := OpenLike(model)
+			w.fails(err, ErrInvalid)
+			w.mentions(err, reason)
+		}
+		w.check(n.dials == 0, "it has connected")
+	})
+}
+
+func TestOpenLikeReachesTheServersOfItsModel(t *testing.T) {
+	secondDatabase := oneServer()
+	secondDatabase.DB = 2
+	for _, options := range []redis.UniversalOptions{secondDatabase, cluster()} {
+		runWorld(t, options, func(w *world) {
+			client, err := OpenLike(w.admin)
+			w.ok(err)
+			defer client.Close()
+			w.hold(client.Lock(w.key, Options{TTL: ttl}))
+			w.check(w.value() != "", "the lock is elsewhere")
+			w.ok(client.Close())
+			w.isFree()
+		})
+	}
+}
