@@ -7,7 +7,7 @@ use super::{Finding, SourceFile};
 pub(super) fn incomplete(sources: &[SourceFile]) -> Vec<Finding> {
     let find = |path: &str| sources.iter().find(|source| source.path == path);
     let mut findings = Vec::new();
-    if let (Some(table), Some(manifest)) = (find(ARCHITECTURE), find("Cargo.toml")) {
+    if let (Some(table), Some(manifest)) = (find(DEPENDENCIES), find("Cargo.toml")) {
         findings.extend(dependencies(table, manifest));
     }
     if let Some(list) = find(ARCHITECTURE) {
@@ -21,6 +21,7 @@ pub(super) fn incomplete(sources: &[SourceFile]) -> Vec<Finding> {
 }
 
 const ARCHITECTURE: &str = "ARCHITECTURE.md";
+const DEPENDENCIES: &str = "docs/contributing/dependencies.md";
 
 /// Compares the first column of the table under "Dependencies" with the workspace's manifest.
 fn dependencies(table: &SourceFile, manifest: &SourceFile) -> Vec<Finding> {
@@ -88,14 +89,15 @@ mod tests {
         let table = "# A\n\n## Dependencies, and why\n\n| crate | for |\n|---|---|\n\
             | `a`, `b` (cli) | `x` |\n| `old` | y |\n\n## After\n\n| `d` | z |\n";
         assert_eq!(
-            check(&[("ARCHITECTURE.md", table), ("Cargo.toml", manifest)]),
+            check(&[(super::DEPENDENCIES, table), ("Cargo.toml", manifest)]),
             [
-                "ARCHITECTURE.md:3: c is not in the table",
-                "ARCHITECTURE.md:8: `old` is not a dependency, nor a feature of one",
+                "docs/contributing/dependencies.md:3: c is not in the table",
+                "docs/contributing/dependencies.md:8: `old` is not a dependency, nor a feature \
+                 of one",
             ]
         );
         let table = table.replace("old", "c");
-        assert!(check(&[("ARCHITECTURE.md", &table), ("Cargo.toml", manifest)]).is_empty());
+        assert!(check(&[(super::DEPENDENCIES, &table), ("Cargo.toml", manifest)]).is_empty());
     }
 
     #[test]
