@@ -53,10 +53,10 @@ func (e *BatchError) Error() string {
 	return fmt.Sprintf("tenure: the batch has failed, and the order may have been stored; repeat it with the same ID: %v", e.Cause)
 }
 
-// orderBatch needs the mutex of its Batcher.
+// orderBatch is the orders that share one acquisition of the lock. It needs the mutex of its Batcher.
 type orderBatch[V, R any] struct {
 	waiting []*submission[V, R]
-	// callers counts those who still want an answer from this batch.
+	// callers counts the calls of Submit that still want an answer from this batch.
 	callers int
 	cancel  context.CancelFunc
 }
@@ -68,10 +68,11 @@ func (batch *orderBatch[V, R]) add(s *submission[V, R]) {
 	batch.callers++
 }
 
-// submission is an order's seat in a batch.
+// submission is an order in a batch, with the result that its caller waits for.
 type submission[V, R any] struct {
 	order Order[V]
-	// batch changes if a granted batch takes the order over. It needs the mutex of the Batcher.
+	// batch is the batch that has the order. It changes if a granted batch takes the order over, and needs the mutex of
+	// the Batcher.
 	batch   *orderBatch[V, R]
 	isTaken bool
 	// done is closed once result and err are set.
@@ -95,7 +96,8 @@ func (b *Batcher[K, V, R]) Submit(ctx context.Context, key K, id string, value V
 		return none, fmt.Errorf("tenure: submitting an order: %w: %v", ErrInvalid, err)
 	}
 	deadline := time.Now().Add(b.Wait)
-	// The first batch needs no timer: it began no later than this call, and only it can say why the wait has failed.
+	// The first batch that this order joins needs no timer: its wait began no later than this call, and only the batch
+	// can say why that wait has failed.
 	var timeout <-chan time.Time
 	var last error
 	for ctx.Err() == nil {
@@ -172,7 +174,8 @@ func (b *Batcher[K, V, R]) batchWithRoom(key K) *orderBatch[V, R] {
 	return batch
 }
 
-// withdraw reports false if the batch has already taken or refused the order.
+// withdraw takes a waiting order out of its batch. It reports false if the batch has already taken or refused the
+// order.
 func (b *Batcher[K, V, R]) withdraw(key K, s *submission[V, R]) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -203,8 +206,8 @@ func (b *Batcher[K, V, R]) abandon(key K, s *submission[V, R]) bool {
 	}
 }
 
-// leave cancels a batch that its last caller has left. Otherwise an overloaded lock would serve only such batches.
-// The caller holds b.mu.
+// leave removes one caller from a batch, and cancels the batch if no caller is left. Otherwise an overloaded lock would
+// serve only batches without callers. The caller holds b.mu.
 func (b *Batcher[K, V, R]) leave(key K, batch *orderBatch[V, R]) {
 	batch.callers--
 	if batch.callers == 0 {
@@ -213,7 +216,7 @@ func (b *Batcher[K, V, R]) leave(key K, batch *orderBatch[V, R]) {
 	}
 }
 
-// seal needs b.mu. It returns the waiting orders, and lets no more join.
+// seal closes a batch to further orders, and returns its waiting orders. The caller holds b.mu.
 func (b *Batcher[K, V, R]) seal(key K, batch *orderBatch[V, R]) []*submission[V, R] {
 	if index := slices.Index(b.open[key], batch); index >= 0 {
 		b.open[key] = slices.Delete(b.open[key], index, index+1)
@@ -222,7 +225,7 @@ func (b *Batcher[K, V, R]) seal(key K, batch *orderBatch[V, R]) []*submission[V,
 		delete(b.open, key)
 	}
 	if len(b.open) == 0 {
-		// A map never shrinks.
+		// A Go map never shrinks, so drop the empty one to free its memory.
 		b.open = nil
 	}
 	waiting := batch.waiting
@@ -318,7 +321,7 @@ func (b *Batcher[K, V, R]) run(ctx context.Context, key K, batch *orderBatch[V, 
 
 func (s *submission[V, R]) answer(results map[string]R, ofLock, ofWork error) {
 	result, hasResult := results[s.order.ID]
-	// The work's report of the loss may add that its commit was refused.
+	// If the work's own error reports the loss, prefer that error: it may add that the commit was refused.
 	isLoss := ofLock != nil && errors.Is(ofWork, ofLock)
 	isUnknown := ofLock == nil && errors.Is(ofWork, ErrUnavailable)
 	switch {
@@ -344,11 +347,12 @@ func (s *submission[V, R]) fail(err error) {
 }
 
 var (
-	// errRepeatedID is a timeout, since a caller gets it only if no later batch takes the order in time.
+	// errRepeatedID fails an order whose ID is already in its batch. It counts as a timeout, since a caller gets it
+	// only if no later batch takes the order in time.
 	errRepeatedID = fmt.Errorf("tenure: submitting an order: %w: a batch has taken another call with this ID: %w",
 		ErrBusy, context.DeadlineExceeded)
 	errGoexit = errors.New("the work has called runtime.Goexit")
 )
 
-// defaultMaxOrders is the same in all clients.
+// defaultMaxOrders is the default of Batcher.MaxSize, which is the same in all clients.
 const defaultMaxOrders = 100

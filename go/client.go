@@ -24,16 +24,18 @@ import (
 type Client struct {
 	settings
 	servers servers
-	// primary is the same as servers, with its queue and its data. It is nil for a quorum.
+	// primary is servers as its concrete type, which also offers the queue and guarded data. It is nil for a quorum.
 	primary *transport.Transport
 	waiters *waiters
 
 	// isOneServer says that the server has shown that it is no proxy.
 	isOneServer atomic.Bool
-	// uncontended counts the grants at a first attempt since any lock was found held. Only replicas need it.
+	// uncontended counts the grants at a first attempt since any lock was found held. It is kept only with replicas, to
+	// guess whether an attempt needs a WAIT.
 	uncontended atomic.Int64
 
-	// closing ends all waits, and closed then ends all that runs in the background.
+	// closing is cancelled when Close begins, and ends all waits. closed is cancelled after the releases, and ends all
+	// background work.
 	closing, closed      context.Context
 	beginClose, endClose context.CancelFunc
 	close                func() error
@@ -43,14 +45,15 @@ type Client struct {
 	pending *flow.PendingReleases
 
 	acquisitions task.Group
-	// releases are those that the server has not answered yet.
+	// releases tracks the releases and undos that the server has not answered yet.
 	releases task.Group
-	// tasks is no part of the client, or its goroutines would keep that from being collected.
+	// tasks tracks the background goroutines. It is allocated separately, or they would keep the Client from being
+	// garbage collected.
 	tasks *task.Group
 
 	// No other mutex is locked under mu.
 	mu sync.Mutex
-	// guards are those whose key may exist, and which nobody has released.
+	// guards has each guard that nobody has released, and whose key may still exist.
 	guards map[*Guard]struct{}
 	// heldKeys counts each key's leases that have not ended, so that an error can name this client as the holder.
 	heldKeys map[string]int
@@ -70,7 +73,8 @@ type servers interface {
 
 func (c *Client) isQuorum() bool { return c.primary == nil }
 
-// startAtPrimary finishes a client whose settings are valid.
+// startAtPrimary creates the transport of a client that is no quorum, and starts the client. Its settings must be
+// valid.
 func (c *Client) startAtPrimary(given redis.UniversalOptions) {
 	self := weak.Make(c)
 	c.primary = transport.New(transport.Config{
@@ -116,7 +120,7 @@ func (c *Client) Close() error { return c.close() }
 func (c *Client) closeOnce() error {
 	c.beginClose()
 	c.servers.EndAttempts()
-	// First, or a release would hand its lock to a waiter of this very client.
+	// End the waits first, or a release would hand its lock to a waiter of this very client.
 	c.acquisitions.ShutAndWait()
 	c.queues.close()
 	for _, guard := range c.unreleased() {
@@ -130,7 +134,8 @@ func (c *Client) closeOnce() error {
 	return err
 }
 
-// awaitReleases waits for as long as the server answers, since thousands of releases take a while.
+// awaitReleases waits for all releases to end, and fails only if the server falls silent. It has no fixed timeout,
+// since thousands of releases take a while.
 func (c *Client) awaitReleases() error {
 	done := make(chan struct{})
 	c.tasks.Start(func() {
@@ -149,7 +154,7 @@ func (c *Client) awaitReleases() error {
 	}
 }
 
-// sleep reports false if the client is closed before the time is over.
+// sleep waits for span, and reports false if the client is closed first.
 func (c *Client) sleep(span time.Duration) bool {
 	select {
 	case <-c.closed.Done():
@@ -189,7 +194,7 @@ func (c *Client) forget(guard *Guard) {
 	delete(c.guards, guard)
 }
 
-// isInUse takes nil for a client that was collected.
+// isInUse reports whether the client has a guard or a waiter. The receiver is nil if the client was garbage collected.
 func (c *Client) isInUse() bool {
 	if c == nil {
 		return false
@@ -206,7 +211,8 @@ func (c *Client) unreleased() []*Guard {
 	return slices.Collect(maps.Keys(c.guards))
 }
 
-// closeWhenDropped disconnects a client that was dropped. Its guards, waits and releases all refer to it, so it has none.
+// closeWhenDropped runs in the background, and disconnects a client once that is garbage collected. Guards, waits and releases all
+// refer to their client, so a collected client has none.
 //
 // It also sets the timers of all leases anew after the machine was suspended, since Go's timers have stood
 // still meanwhile.
@@ -239,6 +245,7 @@ const (
 	maxLimit = transport.MaxLimit
 
 	suspendCheck = 250 * time.Millisecond
-	// minSuspend is far less than the margin of a lease, and more than two readings differ by.
+	// minSuspend is the shortest suspend of the machine that the client reacts to. It is far less than the margin of a
+	// lease, and more than the noise in comparing the two clocks.
 	minSuspend = 10 * time.Millisecond
 )

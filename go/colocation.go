@@ -20,29 +20,29 @@ func checkDataClient(rdb redis.UniversalClient) error {
 	if isNil(rdb) {
 		return errors.New("the Redis client is nil")
 	}
-	// By its method, so that a type which embeds a Ring counts too.
+	// Recognize a Ring by its method, so that a type which embeds one counts too.
 	if _, isRing := rdb.(interface{ Options() *redis.RingOptions }); isRing {
 		return errors.New("a Ring may keep the data on another server than the lock; use a client of the lock's server")
 	}
 	return nil
 }
 
-// notColocated says that two keys may be on different servers.
+// notColocated is the error for two keys of a guarded call that may be on different servers.
 type notColocated struct{ first, other, why string }
 
 func (m notColocated) Error() string {
 	return fmt.Sprintf("%.200q and %.200q %s; %s", m.first, m.other, m.why, wire.HashTagAdvice)
 }
 
-// checkColocation returns [notColocated] unless all keys are on one server. After any other error, that is
-// unknown.
+// checkColocation returns nil if all keys are certain to be on one server, and [misplaced] if they may not be. Any other
+// error says that it could not find out.
 func (c *Client) checkColocation(ctx context.Context, rdb redis.UniversalClient, keys []string) error {
 	first := keys[0]
 	other := slices.IndexFunc(keys, func(key string) bool { return wire.HashedPart(key) != wire.HashedPart(first) })
 	if other < 0 {
 		return nil
 	}
-	// Such a client may also divide the slots among independent servers. With sentinels, it has one primary.
+	// A ClusterClient may also divide the slots among independent servers. With sentinels, it has one primary.
 	_, routesBySlot := rdb.(interface{ Options() *redis.ClusterOptions })
 	if c.isCluster || routesBySlot && c.primary.MasterName == "" {
 		if i := slices.IndexFunc(keys, func(key string) bool { return wire.KeySlot(key) != wire.KeySlot(first) }); i >= 0 {
@@ -60,8 +60,8 @@ func (c *Client) checkColocation(ctx context.Context, rdb redis.UniversalClient,
 	return err
 }
 
-// suspectProxy says why the lock's address may have several servers behind it. It has the criteria of
-// the transport's batches, and asks no more once the server has met them.
+// suspectProxy returns why the lock's address may have several servers behind it, or "". It applies the test that the
+// transport uses before it batches requests, and asks no more once the server has passed.
 func (c *Client) suspectProxy(ctx context.Context, key string) (doubt string, _ error) {
 	if c.avoidsBatches {
 		return "batches are turned off", nil
@@ -89,7 +89,7 @@ func (c *Client) suspectProxy(ctx context.Context, key string) (doubt string, _ 
 	}
 }
 
-// isNil also finds a nil pointer inside the interface.
+// isNil reports whether given is nil, or holds a nil pointer or function.
 func isNil(given any) bool {
 	value := reflect.ValueOf(given)
 	return !value.IsValid() || (value.Kind() == reflect.Pointer || value.Kind() == reflect.Func) && value.IsNil()

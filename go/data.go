@@ -25,7 +25,8 @@ import (
 // each have 32 MiB.
 type Data struct{ leases leases }
 
-// Data sends nothing. The first read or commit opens a connection.
+// Data returns a handle for the Redis data that this lock protects. It sends nothing: the first read or commit opens a
+// connection.
 func (g *Guard) Data() Data { return Data{leases{g}} }
 
 // Data is [Guard.Data] while all locks are held. In a cluster, they need one hash tag.
@@ -112,7 +113,8 @@ func (d Data) Commit(ctx context.Context, queue func(redis.Pipeliner)) error {
 	return err
 }
 
-// check precedes all others, since ErrRefused and ErrInvalid would invite a repeat of work that may be stored.
+// check fails if d has no lock, or if the outcome of an earlier commit is unknown. It precedes all other checks, since
+// ErrRefused and ErrInvalid would invite a repeat of work that may be stored.
 func (d Data) check(operation string) error {
 	if len(d.leases) == 0 {
 		return fmt.Errorf("tenure: %w: this Data has no lock; get it from a guard", ErrInvalid)
@@ -128,7 +130,7 @@ func (d Data) check(operation string) error {
 
 func (d Data) route() dataRoute { return ownConnections{d.leases[0].lock.client.primary} }
 
-// commitOrder keeps a late commit of one grant from overwriting a later one.
+// commitOrder runs the commits of one grant one at a time, so that a delayed commit cannot overwrite a later one.
 type commitOrder struct {
 	creation sync.Once
 	running  chan struct{}
@@ -138,9 +140,9 @@ type commitOrder struct {
 
 // enter waits for the running commit, and reports false if ctx ends during that wait.
 func (c *commitOrder) enter(ctx context.Context) bool {
-	// On demand, since many holders never commit.
+	// The channel is made on demand, since many holders never commit.
 	c.creation.Do(func() { c.running = make(chan struct{}, 1) })
-	// A lost lease has ended ctx too, and must always get to its refusal.
+	// Try without ctx first. A lost lease has ended ctx too, and its commit must still go on to get ErrRefused.
 	select {
 	case c.running <- struct{}{}:
 		return true
@@ -166,7 +168,8 @@ func (ownConnections) client() redis.UniversalClient { return closedClient() }
 func (ownConnections) prepare(call *wire.GuardedCall) error { return call.Measure() }
 
 func (o ownConnections) send(ctx context.Context, call *wire.GuardedCall) (any, error) {
-	// By the lease clock, which also counts a suspend. The other half is for the way to the server.
+	// Resend only during the first half of the receipt's TTL, which leaves the other half for the way to the server.
+	// The lease clock also counts a suspend.
 	lastResend := clock.Now().Add(wire.ReceiptTTL / 2)
 	value, err := o.transport.SendData(ctx, call, func() bool { return clock.Now() < lastResend })
 	if errors.As(err, new(wire.Rejection)) && strings.Contains(err.Error(), "ACL") {
@@ -175,7 +178,8 @@ func (o ownConnections) send(ctx context.Context, call *wire.GuardedCall) (any, 
 	return value, err
 }
 
-// closedClient never connects. Only a client can make the pipeline that collects a commit's commands.
+// closedClient returns a go-redis client that never connects. It exists because only a client can make the pipeline
+// that collects a commit's commands.
 var closedClient = sync.OnceValue(func() *redis.Client {
 	options := redis.Options{Network: "unix", Addr: "unused", Protocol: 2}
 	// Otherwise go-redis looks the address up in DNS.

@@ -40,7 +40,7 @@ var (
 	errRolledBack   = &subkind{text: "the transaction was rolled back", kind: ErrUnavailable}
 )
 
-// subkind matches a kind of error, and has a more exact text.
+// subkind is an error that matches a broader one, such as [ErrLost], and has a more exact text.
 type subkind struct {
 	text string
 	kind error
@@ -50,7 +50,8 @@ func (s *subkind) Error() string { return s.text }
 
 func (s *subkind) Unwrap() error { return s.kind }
 
-// endOf matches the error of a context. It only quotes the cause, which may be of another kind.
+// endOf returns an error that matches ctx.Err(). It quotes the context's cause without wrapping it, since the cause may
+// match another of this package's errors.
 func endOf(ctx context.Context) error {
 	if cause := context.Cause(ctx); cause != ctx.Err() {
 		return fmt.Errorf("%w: %v", ctx.Err(), cause)
@@ -63,7 +64,8 @@ func (l *Lock) failure(operation string, kind, cause error) error {
 	return &lockError{operation: operation, key: l.key, kind: kind, cause: cause}
 }
 
-// lockError is formatted only on demand, since every release ends its guard with one.
+// lockError is the error of an operation on a lock. It is formatted only on demand, since every release ends its guard
+// with one.
 type lockError struct {
 	operation, key string
 	kind, cause    error
@@ -75,7 +77,8 @@ func (e *lockError) Error() string {
 
 func (e *lockError) Unwrap() []error { return []error{e.kind, e.cause} }
 
-// interrupted is the error of a wait that its context or Close has ended.
+// interrupted returns the error of a wait that its context or Close has ended. last is why the wait had no lock by
+// then.
 func (l *Lock) interrupted(ctx context.Context, last error) error {
 	if ctx.Err() == nil {
 		return l.closedError()
@@ -86,7 +89,8 @@ func (l *Lock) interrupted(ctx context.Context, last error) error {
 	return &interruption{last: last, end: endOf(ctx)}
 }
 
-// interruption is formatted only on demand, since a sale turns away thousands of callers at once.
+// interruption joins a wait's last error with the error of its context. It is formatted only on demand, since a flash
+// sale turns away thousands of callers at once.
 type interruption struct{ last, end error }
 
 func (i *interruption) Error() string   { return i.last.Error() + ": " + i.end.Error() }
@@ -100,7 +104,8 @@ func (l *Lock) busy(value string) error {
 	return l.failure("acquiring", ErrBusy, errors.New(wire.HolderOf(value)))
 }
 
-// busyByThisClient advises first to wait, since the holder is usually another goroutine.
+// busyByThisClient returns the error for a lock that this client itself holds. Its first advice is to wait, since the
+// holder is usually another goroutine.
 func (l *Lock) busyByThisClient(value string) error {
 	const advice = "; wait longer, or if the caller is the holder, pass its guard on, since a lock is not re-entrant"
 	return l.failure("acquiring", errHeldByThisClient, errors.New(wire.HolderOf(value)+advice))

@@ -41,7 +41,7 @@ type Rows interface {
 	Err() error
 }
 
-// asQuery returns nil for anything but a function.
+// asQuery converts a function of a supported signature to a Query. It returns nil for anything else.
 func asQuery(given any) Query {
 	switch run := given.(type) {
 	case Query:
@@ -87,13 +87,14 @@ func (l leases) fence(ctx context.Context, given any, dialect sqlfence.Dialect) 
 	}
 	err = l.claim(errRolledBack, func() error { return sqlfence.ClaimInTransaction(ctx, tx, dialect, l.grants()) })
 	if err != nil {
-		// So a caller that overlooks the error cannot commit.
+		// Roll back, so that a caller that overlooks the error cannot commit.
 		tx.RollBack(ctx)
 	}
 	return err
 }
 
-// claim runs the statements, and explains their error. One that a retry may avoid gets the kind temporary.
+// claim runs the statements of a fence, and turns their error into one for the caller. An error that a retry may avoid
+// wraps the argument temporary.
 func (l leases) claim(temporary error, runStatements func() error) error {
 	if err := l.check(fencing); err != nil {
 		return err
@@ -109,8 +110,8 @@ func (l leases) claim(temporary error, runStatements func() error) error {
 		g.lose(err)
 		g.mu.Unlock()
 	}
-	// Again under the rows' locks: a later holder may have rolled back, or its row may have been deleted.
-	// A loss also ends the context, and the driver then reports only that.
+	// Check the leases again while the rows are locked: a later holder may have rolled back, or its row may have been
+	// deleted. A loss also ends the context, and the driver then reports only the cancellation.
 	if refused := l.refusal(); refused != nil || err == nil {
 		return refused
 	}

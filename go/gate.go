@@ -1,7 +1,8 @@
 package tenure
 
-// Which callers of a local queue make attempts. A caller's ticket in the server's queue is its rank, so of a crowd
-// only the best need an entry. Those outside cost the server nothing.
+// The gate decides which callers of a local queue make attempts. A caller's rank, which is its arrival time less any
+// head start, also orders the server's queue. So of many callers only the best need an entry there, and the others cost
+// the server nothing.
 //
 // The order stays exact if the next caller has joined before the holder's release. The two use different
 // connections, so the release waits for that join. One more caller is admitted, so that it seldom has to.
@@ -15,14 +16,17 @@ import (
 	"example.com/tenure/internal/overload"
 )
 
-// gate is part of a local queue, and needs its mutex.
+// gate is the part of a local queue that admits callers to the server's queue. It needs the local queue's mutex.
 type gate struct {
-	// Admitted callers have an entry, or are about to get one. They are sorted by rank.
+	// admitted has the callers that have an entry in the server's queue, or are about to get one. They are sorted by
+	// rank.
 	admitted                []*caller
 	outside, patientOutside byRank
-	// room is how many of a crowd could get the lock next. Shares that are granted in a row suggest more.
+	// room is how many callers could get the lock next, and so how many of a crowd are admitted. Each grant of a share
+	// raises it, up to what the lock can hold.
 	room int
-	// wasCrowd lasts until the local queue is empty, since callers that entered together would swap places.
+	// wasCrowd says that the local queue has had more than [overload.Crowd] callers since it was last empty. It stays
+	// set that long, since callers that were admitted together would swap positions.
 	wasCrowd bool
 }
 
@@ -56,7 +60,8 @@ func (q *localQueue) join(call intent) *caller {
 	return me
 }
 
-// awaitAdmission reports false if the wait ends first. The caller has then left.
+// awaitAdmission waits until the gate admits the caller. If the wait ends first, it removes the caller from the local
+// queue, and reports false.
 func (q *localQueue) awaitAdmission(ctx context.Context, me *caller) bool {
 	select {
 	case <-me.admission:
@@ -80,7 +85,8 @@ func (q *localQueue) awaitAdmission(ctx context.Context, me *caller) bool {
 
 func (g *gate) callers() int { return len(g.admitted) + len(g.outside) + len(g.patientOutside) }
 
-// admit leaves a caller its entry, even if better ones have overtaken it.
+// admit lets in the best waiting callers while there is room. An admitted caller keeps its entry, even if better ones
+// have overtaken it.
 func (q *localQueue) admit() {
 	for next := q.nextToAdmit(); next != nil && len(q.admitted) < maxEntries; next = q.nextToAdmit() {
 		heap.Remove(next.heap, next.index)
@@ -97,7 +103,8 @@ func (q *localQueue) nextToAdmit() *caller {
 	if best == nil || q.positionOf(best) < q.width() {
 		return best
 	}
-	// Without an entry, it could be overtaken by a patient caller of another client.
+	// Admit a patient caller, which has a long timeout, unless another is admitted ahead of it. Without an entry, it
+	// could be overtaken by a patient caller of another client.
 	isPatient := func(c *caller) bool { return c.isPatient }
 	if patient != nil && !slices.ContainsFunc(q.admitted[:q.positionOf(patient)], isPatient) {
 		return patient
@@ -109,20 +116,21 @@ func (q *localQueue) nextToAdmit() *caller {
 func (q *localQueue) width() int {
 	switch {
 	case q.lock.client.isQuorum():
-		// More would split each other's votes.
+		// More callers would split each other's votes.
 		return q.room
 	case q.isOverloaded():
-		// Most callers with an entry would leave unserved, so with one more a slow server falls behind.
+		// Admit no spare caller. Most callers with a queue entry would leave unserved, and their scripts would make a
+		// slow server fall behind.
 		return q.room
 	case q.wasCrowd:
 		return q.room + 1
 	default:
-		// The server's queue shows each of a few callers.
+		// With only a few callers, admit them all, so that the server's queue shows each.
 		return overload.Crowd
 	}
 }
 
-// positionOf counts the admitted callers that are ahead.
+// positionOf returns the position that a caller's rank gives it among the admitted callers.
 func (g *gate) positionOf(who *caller) int {
 	position := len(g.admitted)
 	for position > 0 && who.isAhead(g.admitted[position-1]) {
@@ -137,7 +145,8 @@ func (q *localQueue) letIn(who *caller) {
 	if who.admission == nil {
 		return
 	}
-	// While callers draw, the order matters only to patient ones, and to shares that a writer would shut out.
+	// While callers draw random head starts, the exact order matters only to patient callers, and to shares that a
+	// writer would shut out.
 	areDrawing := q.isOverloaded() && (q.overload.HasDrawn() || who.hasHeadStart())
 	if !q.lock.client.isQuorum() && (who.isPatient || q.lock.isShare() || !areDrawing) {
 		who.joined = make(chan struct{})
@@ -145,7 +154,8 @@ func (q *localQueue) letIn(who *caller) {
 	close(who.admission)
 }
 
-// pendingJoins are those of the callers from outside whose place matters, and that have no answer yet.
+// pendingJoins returns a channel for each admitted caller whose position matters, and that has no answer yet. Each
+// channel closes once its caller has an answer, or has left.
 func (g *gate) pendingJoins() (joins []chan struct{}) {
 	for _, who := range g.admitted {
 		if who.joined != nil {
@@ -155,7 +165,8 @@ func (g *gate) pendingJoins() (joins []chan struct{}) {
 	return joins
 }
 
-// doubtPatience is for a hidden timeout. The callers like that one may all be about to leave, at two scripts each.
+// doubtPatience ends the preferred admission of patient callers that may still be cancelled. It is called when a caller
+// with a long or no deadline has given up: similar callers may all be about to leave, at two scripts each.
 func (g *gate) doubtPatience() {
 	for _, who := range slices.Clone(g.patientOutside) {
 		if who.limit != overload.SurelyUnlimited {
@@ -172,13 +183,14 @@ func (g *gate) dismiss(who *caller) {
 	who.endJoin()
 }
 
-// maxEntries bounds the attempts and undos of a sudden crowd of shares.
+// maxEntries is the most callers that a local queue admits at once. It bounds the attempts and undos of a sudden crowd
+// of shares.
 const maxEntries = 256
 
 // byRank is a heap of callers, with the best one first.
 type byRank []*caller
 
-// first is nil if there is no caller.
+// first returns the best caller, or nil if there is none.
 func (h byRank) first() *caller {
 	if len(h) == 0 {
 		return nil

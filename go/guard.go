@@ -18,32 +18,34 @@ type Guard struct {
 	release      *release
 	fencingToken int64
 	slots        []int
-	// acquired is a time of the lock's meter.
+	// acquired is when the lease began, by the clock of the lock's meter.
 	acquired time.Duration
-	// values has those of the acquisition's context, and never ends.
+	// values is a context with the values of the acquisition's context. It never ends.
 	values context.Context
-	// ctx is made on demand, since many holders never ask for it.
+	// ctx is what Context returns. It is made on demand, since many holders never ask for it.
 	ctx      context.Context
 	binding  sync.Once
 	released chan struct{}
-	// result is that of the release, once released is closed.
+	// result is what Release returns. It is valid once released is closed.
 	result  error
 	commits commitOrder
 
 	mu    sync.Mutex
 	timer *time.Timer
-	// loss is why the lease has ended. It is final.
+	// loss is why the lease has ended, or nil while it lasts. Once set, it never changes.
 	loss    error
 	cancels []context.CancelCauseFunc
-	// The lease is lost at the earlier of these.
+	// trustedUntil is the end of the lease's validity, and holdEnd the end of its MaxHold. The lease is lost at the
+	// earlier of the two.
 	trustedUntil, holdEnd clock.Instant
 	// maxHold is the setting that holdEnd comes from. For a guard of a set, that is the set's setting and not its lock's.
 	maxHold time.Duration
-	// renewAt is never while a renewal is under way, and for a fixed lease.
+	// renewAt is when the next renewal is due. It has the value never while a renewal is under way, and with
+	// ManualRenewal.
 	renewAt clock.Instant
-	// fenceDue is from when on a renewal also extends the key of the last fencing token.
+	// fenceDue is the time from which the next renewal also extends the fence key.
 	fenceDue clock.Instant
-	// longestTTL is the longest that the server was asked for.
+	// longestTTL is the longest TTL that was requested for this lease, which bounds how long its key can last.
 	longestTTL time.Duration
 	// failure is why the last renewal has failed, if it has.
 	failure    error
@@ -75,7 +77,7 @@ func newGuard(ctx context.Context, granted *grant, began time.Duration) *Guard {
 		g.renewAt = never
 	}
 	if granted.isUnconfirmed {
-		// The hand-over has set the retention of the client that released the lock.
+		// The client that handed the lock over has set the fence key's retention, so let the first renewal extend it.
 		g.fenceDue = sent
 	}
 	g.beginHolds(options)
@@ -183,7 +185,8 @@ func (g *Guard) Release(ctx context.Context) error {
 	return g.result
 }
 
-// noteCutOff lets the release report a timeout if the holder's context has ended before its lease.
+// noteCutOff lets the release report a timeout to the server, which detects overload by it, if the holder's context has
+// ended before its lease.
 func (g *Guard) noteCutOff(ctx context.Context) {
 	if ctx == nil || ctx.Err() == nil {
 		return
@@ -195,7 +198,7 @@ func (g *Guard) noteCutOff(ctx context.Context) {
 	}
 }
 
-// abandon releases the lock for a holder that has not done so. That holder gets the loss.
+// abandon releases the lock on behalf of a holder that has not done so. That holder's Release then returns [ErrLost].
 func (g *Guard) abandon(why string) {
 	if _, _, isFirst := g.end(why); isFirst {
 		g.result = g.Err()
@@ -203,8 +206,8 @@ func (g *Guard) abandon(why string) {
 	}
 }
 
-// end ends the lease, and starts the release if it is the first to do so. It also returns an earlier
-// loss.
+// end ends the lease and starts the release, unless the guard is already released. It returns the channel for the
+// release's result, and the loss if the lease had ended before.
 func (g *Guard) end(why string) (answered <-chan error, loss error, isFirst bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -222,7 +225,7 @@ func (g *Guard) end(why string) (answered <-chan error, loss error, isFirst bool
 	g.finish(errors.New(why))
 	g.timer.Stop()
 	answered = g.release.start(g.values, g.longestTTL)
-	// Only now, so that Close finds either the guard or its release.
+	// Forget the guard only after its release has started, so that Close finds one or the other.
 	g.lock.client.forget(g)
 	return answered, loss, true
 }
@@ -250,14 +253,14 @@ func (g *Guard) lose(why error) {
 	if g.loss != nil {
 		return
 	}
-	// First, so that a holder that sees the loss finds it counted.
+	// Count the loss first, so that a holder that sees it finds it in the metrics.
 	g.lock.meter.count(leaseLost)
 	g.finish(why)
 	client := g.lock.client
-	// Until the key must have expired, Close has something to release.
+	// The client keeps the guard until the key must have expired, since until then Close has something to release.
 	g.timer.Stop()
 	g.timer = time.AfterFunc(g.longestTTL+maxLimit, func() { client.forget(g) })
-	// A handler may block, or ask the context.
+	// Log in the background: a log handler may block, or check the lease's context, which needs g.mu.
 	client.tasks.Start(func() {
 		client.logger.ErrorContext(g.values, "tenure: lost the lock", "key", g.lock.key, "reason", why)
 	})
@@ -292,8 +295,8 @@ func (g *Guard) atEnd(cancel context.CancelCauseFunc) {
 	g.cancels = append(g.cancels, cancel)
 }
 
-// leaseContext reads the clock whenever it is asked. After a stop of the process, the work may run
-// before the timer does.
+// leaseContext is a context that ends with a lease. Done and Err check the lease's deadline on each call, since after a
+// pause of the process, the work may run before the timer does.
 type leaseContext struct {
 	context.Context
 	guard anyGuard
@@ -310,7 +313,7 @@ func (c leaseContext) Err() error {
 }
 
 func (c leaseContext) checkClock() {
-	// Once it has ended, its children ask while the guard is locked.
+	// Skip the guard once the context has ended: child contexts then call Err while the guard's mutex is held.
 	if c.Context.Err() == nil {
 		_ = c.guard.Err()
 	}

@@ -39,12 +39,14 @@ func (s *SetGuard) Commit(ctx context.Context, rdb redis.UniversalClient, queue 
 	return leases(s.guards).commit(ctx, usersClient{rdb}, queue)
 }
 
-// dataRoute carries guarded calls. Its String names it in errors.
+// dataRoute carries guarded calls, over tenure's connections or the user's Redis client. Its String names the route in
+// errors.
 type dataRoute interface {
 	fmt.Stringer
-	// client collects the commands of a commit, and shows how keys are routed.
+	// client returns the go-redis client whose pipeline collects a commit's commands, and whose type shows how keys are
+	// routed.
 	client() redis.UniversalClient
-	// prepare returns why the route cannot carry a call.
+	// prepare readies a call for this route, or returns why the route cannot carry it.
 	prepare(*wire.GuardedCall) error
 	send(context.Context, *wire.GuardedCall) (any, error)
 }
@@ -76,7 +78,8 @@ func (l leases) check(operation string) error {
 	return l.refusal()
 }
 
-// refusal is nil while all locks are held. Only a call that has written nothing may return it.
+// refusal returns an error that matches [ErrRefused] if any lease has ended, and otherwise nil. Only a call that has
+// written nothing may return that error.
 func (l leases) refusal() error {
 	for _, g := range l {
 		if loss := g.Err(); loss != nil {
@@ -157,7 +160,7 @@ func (l leases) sendCommit(ctx context.Context, route dataRoute, call *wire.Guar
 	if replicated, isReplicated := outcome.(transport.Replicated); isReplicated {
 		outcome = replicated.Reply
 	} else if err == nil && client.replicas > 0 {
-		// Also after a failed command, whose error says that the earlier ones were applied.
+		// Wait even if a command has failed, since its error promises that the earlier commands were applied.
 		err = awaitReplicas(ctx, confirmer)
 	}
 	if err == nil {
@@ -169,8 +172,9 @@ func (l leases) sendCommit(ctx context.Context, route dataRoute, call *wire.Guar
 	return nil
 }
 
-// send gives up after the shortest TTL, since the lock is still renewed while the connection of the data may
-// be dead. Unless go-redis has ContextTimeoutEnabled, only its ReadTimeout interrupts a request.
+// send sends a guarded call with a time limit: the shortest TTL, but at least minDataLimit. The lease would not end the
+// call, since it is still renewed while the connection for data may be dead. Unless go-redis has ContextTimeoutEnabled,
+// only its ReadTimeout interrupts a request.
 func (l leases) send(ctx context.Context, route dataRoute, call *wire.GuardedCall) (any, error) {
 	limit := maxSpan
 	for _, guard := range l {
@@ -203,7 +207,7 @@ func sendGuarded(ctx context.Context, route dataRoute, call *wire.GuardedCall) (
 		refusal := err
 		value, err = route.send(ctx, call)
 		if transport.OutcomeOf(err) == transport.NotSent {
-			// The earlier request was sent.
+			// Return the earlier refusal: that request was sent, so the call must not count as unsent.
 			return nil, refusal
 		}
 	}
@@ -224,7 +228,7 @@ func awaitReplicas(ctx context.Context, confirmer transport.Confirmer) error {
 	return nil
 }
 
-// admit returns why a call must not be sent.
+// admit runs the checks that precede a guarded call, and returns why the call must not be sent, or nil.
 func (l leases) admit(ctx context.Context, operation string, route dataRoute, call *wire.GuardedCall) error {
 	if l[0].lock.client.isQuorum() {
 		return l.failure(operation, ErrInvalid, errors.New(
@@ -246,12 +250,12 @@ func (l leases) admit(ctx context.Context, operation string, route dataRoute, ca
 	if err != nil {
 		return l.unapplied(operation, err)
 	}
-	// The check of the placement may have taken a while.
+	// Check the leases again, since asking whether the keys share a server may have taken a while.
 	return l.refusal()
 }
 
-// unapplied is the error of a call that has certainly written nothing. It prefers the loss, which is
-// also what ends the context of the work.
+// unapplied returns the error of a call that has certainly written nothing. If a lease is lost, it reports the loss
+// instead of the cause, since the loss also ends the work's context.
 func (l leases) unapplied(operation string, cause error) error {
 	if refused := l.refusal(); refused != nil {
 		return refused
@@ -281,7 +285,8 @@ func (l leases) explain(ctx context.Context, operation string, route dataRoute, 
 	}
 }
 
-// explainMissingGrant asks the lock's own server, whose answer also ends a lease that is lost.
+// explainMissingGrant returns the error for a call whose server lacks the grant. To tell a lost lease from a wrong
+// server, it extends the leases at the lock's own server, whose answer also ends a lost lease.
 func (l leases) explainMissingGrant(ctx context.Context, operation string, route dataRoute, missing wire.MissingGrant) error {
 	err := lossFirst(concurrently(len(l), func(i int) error { return l[i].Extend(ctx, l[i].lock.options.TTL) }))
 	if refused := l.refusal(); refused != nil {
@@ -302,7 +307,7 @@ func (l leases) explainMissingGrant(ctx context.Context, operation string, route
 	}
 }
 
-// collectCommands returns the words of the commands that queue adds.
+// collectCommands returns the name and the arguments of each command that queue adds.
 func collectCommands(rdb redis.UniversalClient, queue func(redis.Pipeliner)) ([][]any, error) {
 	if queue == nil {
 		return nil, errors.New("the function is nil")
@@ -314,14 +319,14 @@ func collectCommands(rdb redis.UniversalClient, queue func(redis.Pipeliner)) ([]
 	}
 	var commands [][]any
 	for _, command := range pipe.Cmds() {
-		// Otherwise a zero would pass for its reply.
+		// Queued commands get no reply. Without an error, the zero value would pass for one.
 		command.SetErr(errNoReply)
 		commands = append(commands, command.Args())
 	}
 	return commands, nil
 }
 
-// queueOnly is a pipeline that cannot send its commands past the guard.
+// queueOnly is a pipeline that collects commands and refuses to send them, so that none bypasses the guard.
 type queueOnly struct {
 	redis.Pipeliner
 	triedToSend bool
@@ -355,6 +360,6 @@ const (
 
 const (
 	migrationPause = 50 * time.Millisecond
-	// minDataLimit: a new connection may take seconds, however short the TTL is.
+	// minDataLimit is a guarded call's shortest time limit: connecting may take seconds, whatever the TTL.
 	minDataLimit = 5 * time.Second
 )

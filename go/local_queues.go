@@ -8,7 +8,7 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-// localQueues has the callers of one client.
+// localQueues has all local queues of one client.
 type localQueues struct {
 	// mu also guards each local queue, with its callers.
 	mu     sync.Mutex
@@ -16,12 +16,13 @@ type localQueues struct {
 	// idle has the local queues that are kept without users, the oldest first.
 	idle     list.List
 	isClosed bool
-	// usages is by key. Only a quorum needs it.
+	// usages records, by key, how much of the time this client has held each lock. Only a quorum needs it.
 	usages map[string]*usage
 }
 
-// maxIdleQueues bounds the memory when callers time out at ever new keys. A lock that is worth its local queue
-// has another caller before so many other locks have had a timeout.
+// maxIdleQueues is the most local queues that are kept without users. It bounds the memory when callers time out at
+// ever new keys. A lock whose local queue is worth keeping has another caller before so many other locks have had a
+// timeout.
 const maxIdleQueues = 4096
 
 // lockID tells the locks of one client apart. A whole Lock is so large that a map would allocate for it.
@@ -43,7 +44,8 @@ func (all *localQueues) enter(l *Lock) *localQueue {
 	return q
 }
 
-// report returns what the release or the undo of a token that has waited tells the server.
+// report returns the timeouts to send to the server with a release or an undo whose caller has waited. It also records
+// a holder's timeout in the local queue.
 func (all *localQueues) report(r *release) wire.Timeouts {
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -74,7 +76,7 @@ func (all *localQueues) close() {
 	}
 }
 
-// findOrAdd needs all.mu.
+// findOrAdd returns the lock's local queue, which it creates if necessary. It needs all.mu.
 func (all *localQueues) findOrAdd(l *Lock) *localQueue {
 	q := all.byLock[l.id()]
 	if q == nil {

@@ -54,11 +54,11 @@ type Lock struct {
 	client            *Client
 	key, fence, queue string
 	options           Options
-	// share is zero for the exclusive lock.
+	// share has the permits and the limit of a reader or a semaphore. It is zero for the exclusive lock.
 	share share
 	// isCandidate marks the holder as a leader.
 	isCandidate bool
-	// meter is nil if the lock is not counted.
+	// meter counts the lock's events for [Metrics]. It is nil if the lock is not counted.
 	meter *meter
 }
 
@@ -117,7 +117,7 @@ func (l *Lock) keys() wire.Keys {
 	return wire.Keys{Lock: l.key, Fence: l.fence, Queue: l.queue, IsShare: l.isShare()}
 }
 
-// newToken returns a token with the label and the terms of this lock.
+// newToken returns a new lock token with this lock's label, and its permits or its mark as a candidate.
 func (l *Lock) newToken() string {
 	if l.isShare() {
 		return wire.NewShareToken(l.options.Label, l.share.permits, l.share.limit)
@@ -167,7 +167,7 @@ func (l *Lock) check() error {
 	return checkTTL(options.TTL)
 }
 
-// checkClass refuses a label for which an exporter would fail all its metrics.
+// checkClass refuses a class that is not valid UTF-8. With such a label, an exporter would fail all its metrics.
 func checkClass(class string) error {
 	if !utf8.ValidString(class) {
 		return fmt.Errorf("the class is %.64q; it must be valid UTF-8", class)
@@ -183,7 +183,7 @@ func checkTTL(ttl time.Duration) error {
 }
 
 var defaultLabel = sync.OnceValue(func() string {
-	// Without a name, the process id must do.
+	// Without a host name, the process id alone must do.
 	host, _ := os.Hostname()
 	pid := fmt.Sprintf("/%d", os.Getpid())
 	return host[:min(len(host), wire.MaxLabelBytes-len(pid))] + pid
@@ -192,9 +192,10 @@ var defaultLabel = sync.OnceValue(func() string {
 const (
 	defaultTTL    = 10 * time.Second
 	defaultMaxTTL = 30 * time.Second
-	// minTTL has room for three renewals.
+	// minTTL is the shortest TTL allowed. It has room for three renewals.
 	minTTL = 100 * time.Millisecond
-	// maxSpan keeps every sum of times far from the end of a Duration.
+	// maxSpan is the longest TTL, MinHold or MaxHold: ten years. It keeps every sum of times far from overflowing a
+	// Duration.
 	maxSpan = 3650 * 24 * time.Hour
 
 	maxKeyBytes = 64 * 1024

@@ -26,7 +26,7 @@ type Metric struct {
 	Help string
 	// Bounds are the inclusive upper bounds of a histogram's buckets, in seconds. A counter has none.
 	Bounds []float64
-	// Series has one for each combination of labels.
+	// Series has one element for each combination of labels.
 	Series []Series
 }
 
@@ -96,7 +96,8 @@ func (m *Metrics) Snapshot() []Metric {
 	}
 }
 
-// meterOf returns nil if metrics are off, and for a class whose locks are bad input.
+// meterOf returns the meter of a class, which it creates on demand. It returns nil if metrics are off, or if the class
+// is invalid.
 func (m *Metrics) meterOf(class string) *meter {
 	if m == nil || checkClass(class) != nil {
 		return nil
@@ -122,7 +123,7 @@ type meter struct {
 type event int
 
 const (
-	// Only the first two have a duration: the wait and the hold.
+	// Only the first two events have a duration: the wait for leaseAcquired, and the hold for leaseReleased.
 	leaseAcquired event = iota
 	leaseReleased
 	leaseLost
@@ -145,10 +146,11 @@ type distribution struct {
 	buckets [len(bucketBounds) + 1]uint64
 }
 
-// bucketBounds are the same in all clients, so that their histograms can be added.
+// bucketBounds are the upper bounds of the histograms' buckets, in seconds. They are the same in all clients, so that
+// their histograms can be added.
 var bucketBounds = [...]float64{.001, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30, 60, 300}
 
-// now is the meter's age. Only differences matter, and Go's clock needs no system call.
+// now returns the time since the meter was created. Only differences matter, and Go's clock needs no system call.
 func (m *meter) now() time.Duration {
 	if m == nil {
 		return 0
@@ -179,7 +181,7 @@ func (m *meter) measure(which event, span time.Duration) {
 	m.totals.spans[which].buckets[bucket]++
 }
 
-// countAttempt takes the error of an attempt.
+// countAttempt counts an attempt as contended or indeterminate, by its error.
 func (m *meter) countAttempt(err error) {
 	switch {
 	case m == nil:
@@ -190,8 +192,8 @@ func (m *meter) countAttempt(err error) {
 	}
 }
 
-// countCall takes the error that an acquiring call returns. A caller that is cancelled before the server
-// answers gets [ErrUnavailable], but shows no outage.
+// countCall counts an acquiring call as granted or refused, by its error. A cancelled call counts as busy: it may get
+// [ErrUnavailable], but shows no outage.
 func (m *meter) countCall(err error) {
 	switch {
 	case m == nil:
@@ -204,7 +206,8 @@ func (m *meter) countCall(err error) {
 	}
 }
 
-// countRelease takes the result of the release of a lease that was not known to be lost.
+// countRelease counts a release as confirmed or as a loss, by its result. The lease must not be known to be lost
+// already.
 func (m *meter) countRelease(result error, held time.Duration) {
 	if result == nil {
 		m.measure(leaseReleased, held)

@@ -84,7 +84,8 @@ func configure(options redis.UniversalOptions, more []ClientOption) (*Client, er
 	return c, nil
 }
 
-// checkSettings quotes no address, since a bad one may contain a password.
+// checkSettings returns what is wrong with the options, or nil. It quotes no address, since a bad one may contain a
+// password.
 func (c *Client) checkSettings(options redis.UniversalOptions) error {
 	switch {
 	case len(options.Addrs) == 0 || slices.Contains(options.Addrs, ""):
@@ -141,7 +142,8 @@ func OpenLike(model redis.UniversalClient, more ...ClientOption) (*Client, error
 	}
 }
 
-// isFailoverClient relies on the name that go-redis gives such a client in place of an address.
+// isFailoverClient reports whether model is a Sentinel client. It relies on the name that go-redis gives such a client
+// in place of an address.
 func isFailoverClient(model *redis.Client) bool { return model.Options().Addr == "FailoverClient" }
 
 // endpoint is one server, from a URL or a go-redis client.
@@ -166,7 +168,8 @@ func (e endpoint) open(more []ClientOption) (*Client, error) {
 func openNodes(given *redis.ClusterOptions, more []ClientOption) (*Client, error) {
 	options := connect.Convert[redis.UniversalOptions](given)
 	options.IsClusterMode = true
-	// go-redis puts its own constructor in place of nil, and that would bring its dialer.
+	// go-redis replaces a nil NewClient with its own constructor. Ignore that default, which would bring go-redis's
+	// dialer.
 	if reflect.ValueOf(given.NewClient).Pointer() == reflect.ValueOf(redis.NewClient).Pointer() {
 		return Open(options, more...)
 	}
@@ -206,7 +209,8 @@ func OpenQuorum[Model redis.UniversalClient](models []Model, more ...ClientOptio
 func openVoters(endpoints []endpoint, more []ClientOption) (c *Client, err error) {
 	var configs []quorum.ServerConfig
 	for _, server := range endpoints {
-		// All but the connections' settings are the same for each server, so the last client serves.
+		// Each server gets a Client for its connection settings. All other settings are the same, so the last Client is
+		// the one that is returned.
 		c, err = configure(server.options, slices.Concat(server.own, more))
 		if err != nil {
 			return nil, err
@@ -258,7 +262,8 @@ func OpenURL(address string, more ...ClientOption) (*Client, error) {
 	return openVoters(endpoints, more)
 }
 
-// splitURLs splits only before a scheme, since a password may have a comma.
+// splitURLs splits a list of URLs at commas or white space. It splits only before a scheme, since a password may have a
+// comma.
 func splitURLs(text string) (urls []string) {
 	start := 0
 	for _, match := range gapBeforeScheme.FindAllStringSubmatchIndex(text, -1) {
@@ -300,8 +305,8 @@ func parseURL(address string) (endpoint, error) {
 	parsed.RawQuery = parameters.Encode()
 	given, err := redis.ParseURL(parsed.String())
 	if err != nil {
-		// Ignoring one, such as a prefix of the keys, could give a lock two holders. The error of go-redis
-		// may quote a part of the password.
+		// Ignoring an unknown parameter, such as a prefix of the keys, could give a lock two holders. The error of
+		// go-redis is left out, since it may quote a part of the password.
 		return endpoint{}, fmt.Errorf("tenure: %w: the URL has an unknown parameter or a bad value; it may have replicas=N, "+
 			"batch=no, durable=yes, and what redis.ParseURL of go-redis %s accepts", ErrInvalid, redis.Version())
 	}
@@ -319,7 +324,8 @@ func takeDurable(parameters url.Values) bool {
 	return value == "yes"
 }
 
-// takeOwnParameters removes those that go-redis does not know, if their values are valid.
+// takeOwnParameters removes tenure's parameters replicas and batch, if their values are valid, and returns them as
+// options.
 func takeOwnParameters(parameters url.Values) (options []ClientOption) {
 	if count, err := strconv.Atoi(strings.Join(parameters["replicas"], ",")); err == nil {
 		options = append(options, WithReplicas(count))

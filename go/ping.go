@@ -20,7 +20,7 @@ import (
 // but not that the user may access the program's own keys. It makes one attempt, with the errors of
 // [Lock.TryAcquire]. Other clients that ping do not make it fail.
 func (c *Client) Ping(ctx context.Context) error {
-	// This also makes the client find its primaries.
+	// The first ping also makes the client find its primaries.
 	if err := c.pingAt(ctx, pingKey); err != nil || !c.isCluster {
 		return err
 	}
@@ -42,14 +42,15 @@ func (c *Client) Ping(ctx context.Context) error {
 func (c *Client) pingAt(ctx context.Context, key string) error {
 	guard, err := c.uncountedLock(key, Options{}).TryAcquire(ctx)
 	if errors.Is(err, ErrBusy) {
-		// A busy lock proves no write. Own keys are the exception, since each leaves a fence key behind.
+		// A busy lock proves no write, so try a random key. Random keys are only the fallback, since each leaves a
+		// fence key behind.
 		guard, err = c.uncountedLock(key+":"+rand.Text(), Options{}).TryAcquire(ctx)
 	}
 	if err == nil {
 		err = guard.Release(ctx)
 	}
 	if errors.Is(err, ErrLost) {
-		// The caller has held no lock that it could lose.
+		// Report a loss as ErrUnavailable, since the caller of Ping has held no lock that it could lose.
 		err = fmt.Errorf("%v, so %w", err, ErrUnavailable)
 	}
 	if err == nil || c.isQuorum() {
@@ -61,7 +62,7 @@ func (c *Client) pingAt(ctx context.Context, key string) error {
 	return err
 }
 
-// pingKeysBySlot has a key in each slot of a cluster.
+// pingKeysBySlot returns a key for each slot of a cluster, indexed by slot.
 var pingKeysBySlot = sync.OnceValue(func() []string {
 	keys := make([]string, wire.SlotCount)
 	for number, missing := 0, len(keys); missing > 0; number++ {
@@ -74,5 +75,5 @@ var pingKeysBySlot = sync.OnceValue(func() []string {
 	return keys
 })
 
-// pingKey is also that of the command, so the documented permissions cover it.
+// pingKey is the lock that Ping takes. The tenure command uses the same key, so the documented permissions cover it.
 const pingKey = "tenure:{ping}"

@@ -12,16 +12,18 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-// usage is what a client remembers of a lock between calls.
+// usage is what a client of a quorum remembers of a lock between calls, in order to share it fairly with other clients.
 type usage struct {
 	// lead is for how much longer the client had held the lock than not, at the time asOf.
 	lead time.Duration
 	asOf time.Time
-	// allowance is the lead at which a gap begins. It doubles with each gap, until a rival shows itself.
+	// allowance is the lead at which the client leaves the lock free for a gap. It doubles with each gap, until a rival
+	// shows itself.
 	allowance time.Duration
 	gapEnd    time.Time
 
-	// holder is the value that has refused the last attempt. raceBegan is when it was seen to follow one of the same client.
+	// holder is the value at the key that has refused the last attempt. raceBegan is when it was seen to follow another
+	// value with the same label, which shows that one client keeps retaking the lock.
 	holder    string
 	raceBegan time.Time
 }
@@ -46,11 +48,12 @@ func (u *usage) recordHold(held time.Duration) {
 	}
 }
 
-// recordRefusal returns the pause before the next attempt.
+// recordRefusal records that holder has refused an attempt, and returns the pause before the next one.
 func (u *usage) recordRefusal(holder string, attempts int) time.Duration {
 	u.advance(0)
 	u.allowance = maxLead
-	// Clients that take turns start no race, or a crowd of them would flood the servers.
+	// Race only against a client that retakes its own lock. If clients that take turns raced too, a crowd of them would
+	// flood the servers.
 	if u.holder == "" || wire.LabelOf(holder) != wire.LabelOf(u.holder) {
 		u.raceBegan = time.Time{}
 	} else if holder != u.holder {
@@ -60,18 +63,19 @@ func (u *usage) recordRefusal(holder string, attempts int) time.Duration {
 	if u.lead > 0 {
 		return jittered(shortPoll)
 	}
-	// Both pauses grow, since most holds are short.
+	// The pause grows both with the number of attempts and with the age of the race. It starts short, since most holds
+	// are short.
 	racing := minRacePause + u.asOf.Sub(u.raceBegan)/raceSlowdown
 	return jittered(min(time.Duration(attempts)*pollStep, racing, shortPoll))
 }
 
-// usageOf needs all.mu.
+// usageOf returns the usage of a key. If there is none, it creates one that begins held ago. It needs all.mu.
 func (all *localQueues) usageOf(key string, held time.Duration) *usage {
 	u := all.usages[key]
 	if u != nil {
 		return u
 	}
-	// Forgetting only delays a gap or a race.
+	// Forget all usages when there are too many. That only delays a gap or a race.
 	if all.usages == nil || len(all.usages) >= maxIdleQueues {
 		all.usages = map[string]*usage{}
 	}
@@ -80,7 +84,7 @@ func (all *localQueues) usageOf(key string, held time.Duration) *usage {
 	return u
 }
 
-// quorumPoll returns the pause after a refusal.
+// quorumPoll returns the pause before the next attempt at a quorum, after holder has refused one.
 func (c *caller) quorumPoll(holder string) time.Duration {
 	q := c.queue
 	q.mu.Lock()
@@ -92,7 +96,8 @@ func (c *caller) quorumPoll(holder string) time.Duration {
 	return q.usageOf(c.lock.key, 0).recordRefusal(holder, c.requests)
 }
 
-// awaitOwnHolder saves an attempt that is certain to fail, and could take a slow server's vote from the holder.
+// awaitOwnHolder waits briefly for the release if the previous caller of this local queue holds the lock. That saves an
+// attempt that is certain to fail, and could take a slow server's vote from the holder.
 func (c *caller) awaitOwnHolder(ctx context.Context) {
 	c.queue.mu.Lock()
 	follows := c.queue.hasHolder
@@ -104,7 +109,8 @@ func (c *caller) awaitOwnHolder(ctx context.Context) {
 	}
 }
 
-// awaitGap precedes each attempt. A caller with a near deadline skips the gap, or it could time out at a free lock.
+// awaitGap waits before an attempt while this client leaves the lock free for its rivals. A caller with a near deadline
+// skips the gap, or it could time out at a free lock.
 func (c *caller) awaitGap(ctx context.Context) {
 	var left time.Duration
 	c.queue.mu.Lock()
@@ -122,7 +128,7 @@ func (c *caller) awaitGap(ctx context.Context) {
 	}
 }
 
-// passOn lets the next caller ask after a release.
+// passOn records a finished hold on a quorum, and wakes the next caller of the local queue.
 func (all *localQueues) passOn(l *Lock, held time.Duration) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -139,17 +145,22 @@ func (all *localQueues) passOn(l *Lock, held time.Duration) {
 
 const (
 	pollStep = 5 * time.Millisecond
-	// A race polls about once in a round trip at first. A long hold costs it about 150 further attempts.
+	// minRacePause is the first pause of a race, about one round trip. The pause grows by the race's age divided by
+	// raceSlowdown, so a long hold costs about 150 further attempts.
 	minRacePause = time.Millisecond
 	raceSlowdown = 32
-	// gapForRivals is the longest pause between two tries of redsync.
+	// gapForRivals is how long a client leaves the lock free for others. It is the longest pause between two tries of
+	// redsync.
 	gapForRivals = 250 * time.Millisecond
-	// maxLead leaves a rival that comes at the end of the gap as much time again.
+	// maxLead is the lead at which a client with known rivals leaves a gap. It leaves a rival that comes at the end of
+	// the gap as much time again.
 	maxLead = 2 * gapForRivals
-	// maxLeadAlone is for rivals that have never got the lock. redsync gives up after about 4.7 s.
+	// maxLeadAlone is the lead at which a client that has seen no rival leaves a gap, for rivals that have never got
+	// the lock. redsync gives up after about 4.7 s.
 	maxLeadAlone = 4 * time.Second
-	// maxLag is the most that a client makes up for.
+	// maxLag bounds a negative lead: it is the most time without the lock that a client makes up for.
 	maxLag = time.Second
-	// Between shorter holds than briefHold, a lock is free often enough for a rival to show itself.
+	// briefHold is the length below which a hold does not count while no rival is known. Between such holds, a lock is
+	// free often enough for a rival to show itself.
 	briefHold = 10 * time.Millisecond
 )

@@ -10,8 +10,8 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-// onTimer reports an expiry, or starts a renewal that is due. The timer runs beside the request,
-// which may hang.
+// onTimer ends a lease that has expired, or starts a renewal that is due. The timer keeps running during the renewal,
+// since that request may hang.
 func (g *Guard) onTimer() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -27,7 +27,7 @@ func (g *Guard) onTimer() {
 
 func (g *Guard) nextEvent() clock.Instant { return min(g.renewAt, g.trustedUntil, g.holdEnd) }
 
-// setTimer plans the next event. The caller holds g.mu.
+// setTimer sets the timer to the next renewal or the end of the lease, whichever comes first. The caller holds g.mu.
 func (g *Guard) setTimer() {
 	if g.loss == nil {
 		g.timer.Reset(clock.Until(g.nextEvent()))
@@ -38,7 +38,8 @@ func (g *Guard) renew() {
 	ttl := g.lock.options.TTL
 	sent := clock.Now()
 	g.mu.Lock()
-	// While a slot migrates, a cluster may refuse a script with two keys, and accept one with one.
+	// Leave the fence key out after a failure. While a slot migrates, a cluster may refuse a script with two keys, and
+	// accept a script with one.
 	withFence := sent >= g.fenceDue && g.failure == nil
 	g.mu.Unlock()
 
@@ -48,7 +49,7 @@ func (g *Guard) renew() {
 	if failure != nil {
 		failedAt = clock.Now()
 		g.reportFailedRenewal(failure)
-		// A second copy would wait behind the first, whose answer is as good.
+		// Wait for a late answer. A second renewal would only queue behind the first, whose answer is as good.
 		if late, isAnswered := transport.AwaitLate(failure); isAnswered {
 			failure = g.applyRenewal(late, sent, ttl)
 		}
@@ -112,8 +113,9 @@ func (g *Guard) applyRenewal(result transport.Result, sent clock.Instant, ttl ti
 	return nil
 }
 
-// nextRenewal leaves two thirds of a lease for further tries. It is up to 3 % early, on a grid, so that
-// the renewals of many leases fall due together and share scripts.
+// nextRenewal returns when to renew a lease: after a third of its validity, which leaves two thirds for retries. The
+// time is rounded down by up to 3 %, to a grid, so that the renewals of many leases fall due together and share
+// scripts.
 func nextRenewal(sent clock.Instant, ttl time.Duration) clock.Instant {
 	interval := clock.Trusted(ttl) / 3
 	due := sent.Add(interval)
@@ -122,8 +124,10 @@ func nextRenewal(sent clock.Instant, ttl time.Duration) clock.Instant {
 
 const (
 	never = clock.Instant(math.MaxInt64)
-	// fenceInterval lets the last fencing token outlive the lock by nine tenths of its retention.
+	// fenceInterval is how often renewals also extend the fence key. The last fencing token thus outlives the lock by
+	// nine tenths of its retention.
 	fenceInterval = wire.FenceRetention / 10
-	// maxRenewalPause is how soon a holder notices the end of an outage.
+	// maxRenewalPause is the longest pause after a failed renewal, and so how soon a holder notices the end of an
+	// outage.
 	maxRenewalPause = 250 * time.Millisecond
 )

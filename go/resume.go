@@ -77,7 +77,8 @@ func (l *Lock) Resume(ctx context.Context, token string) (*Guard, error) {
 	return nil, l.failure("resuming", ErrUnavailable, endOf(ctx))
 }
 
-// forToken returns this lock with the terms of a token, and what is wrong with either.
+// forToken returns this lock with the permits and the limit that a lock token names. It fails if the lock or the token
+// is invalid.
 func (l *Lock) forToken(token string) (*Lock, error) {
 	if err := l.check(); err != nil {
 		return l, err
@@ -87,7 +88,7 @@ func (l *Lock) forToken(token string) (*Lock, error) {
 	}
 	terms, isValid := wire.ParseToken(token)
 	if !isValid {
-		// The text may be a secret.
+		// Do not quote the text, which may be a secret.
 		return l, errors.New("that is no lock token: it has 32 hex digits, @, and a label without spaces")
 	}
 	l = l.withShare(share{isSet: terms.IsShare, permits: terms.Permits, limit: terms.Limit})
@@ -110,7 +111,7 @@ func (l *Lock) afterResume(token string, answer wire.Answer, sent clock.Instant)
 		return nil, l.failure("resuming", ErrUnavailable, cause)
 	}
 	return &grant{
-		// An attempt of the earlier holder may still arrive.
+		// Leave a tombstone, since an attempt of the earlier holder may still arrive.
 		release:      &release{lock: l, session: l.client.primary, token: token, leavesTombstone: true},
 		fencingToken: answer.FencingToken,
 		slots:        answer.Slots,

@@ -98,7 +98,8 @@ func (l *Lock) members() []*Lock { return []*Lock{l} }
 
 func (s *LockSet) members() []*Lock { return s.locks }
 
-// runError is the result of a run, unless that is just the work's error, which callers compare with ==.
+// runError is the error of a run, with the lock's error and the work's kept apart. If only the work has failed, its
+// error is usually returned unwrapped instead, since callers compare that with ==.
 type runError struct {
 	lock           anyLock
 	ofLock, ofWork error
@@ -129,7 +130,8 @@ func splitError(lock anyLock, err error) (ofLock, ofWork error) {
 	return lossIn(lock, err), err
 }
 
-// runErrorIn compares clients and keys, since each call of [Client.Lock] or [Lock.Reader] makes a new lock.
+// runErrorIn returns this lock's runError from the chain of err, or nil. It compares clients and keys, since each call
+// of [Client.Lock] or [Lock.Reader] makes a new lock.
 func runErrorIn(lock anyLock, err error) *runError {
 	return findError(err, func(found *runError) bool {
 		isSame := func(a, b *Lock) bool { return a.client == b.client && a.key == b.key }

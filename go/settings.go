@@ -52,11 +52,12 @@ func WithHooks(add func(*redis.Client)) ClientOption {
 	}
 }
 
-// settings do not change after Open.
+// settings are a client's configuration, which does not change after Open.
 type settings struct {
-	// options are those for a primary.
+	// options are the go-redis options for connections to a primary.
 	options redis.Options
-	// newNodeClient is nil unless the model of a cluster gives each node its own options.
+	// newNodeClient is the custom NewClient of the cluster client given to [OpenLike], which gives each node its own
+	// options. It is otherwise nil.
 	newNodeClient func(*redis.Options) *redis.Client
 	logger        *slog.Logger
 	metrics       *Metrics
@@ -64,7 +65,7 @@ type settings struct {
 	isCluster     bool
 	avoidsBatches bool
 	replicas      int
-	// maxConnections is for all lanes of a primary.
+	// maxConnections limits the connections that carry attempts, releases and renewals to one primary, taken together.
 	maxConnections int
 }
 
@@ -81,7 +82,7 @@ func newSettings(given redis.UniversalOptions) settings {
 		}
 	}
 	if s.isCluster {
-		// The directory has one more.
+		// Leave one connection for the queries about the cluster's slots.
 		s.maxConnections--
 	}
 	return s

@@ -9,12 +9,12 @@ import (
 
 // share is the part of a lock that a permit holder or a reader takes.
 type share struct {
-	// isSet tells the bad input "0 of 0" from the exclusive lock.
+	// isSet says that the lock is a share. It tells the invalid Permits(0, 0) from the exclusive lock.
 	isSet          bool
 	permits, limit int64
 }
 
-// readerShare is one permit with the largest limit.
+// readerShare is the share of a reader: one permit with the largest limit.
 var readerShare = share{isSet: true, permits: 1, limit: maxShareLimit}
 
 // Reader returns this lock for readers, any number of which hold it together. The lock itself is for
@@ -44,7 +44,8 @@ func (l *Lock) withShare(s share) *Lock {
 	return &changed
 }
 
-// holders is how many such shares could hold the lock together, as far as a local queue admits them.
+// holders returns how many shares like s could hold the lock together, up to maxEntries. It is 1 for the exclusive
+// lock.
 func (s share) holders() int {
 	if !s.isSet {
 		return 1

@@ -1,6 +1,6 @@
 package tenure
 
-// What a caller is told at its deadline, if it has no answer of its own.
+// Which error a caller gets at its deadline, if none of its own attempts was answered.
 
 import (
 	"context"
@@ -14,38 +14,39 @@ import (
 type observation struct {
 	err error
 	at  time.Time
-	// news, if anybody waits for it, is closed when err is set, or no caller is left to set it.
+	// news is closed when err is set, or when no caller is left to set it. It is nil unless a caller waits for it.
 	news chan struct{}
 }
 
-// turnAway is the error of a caller whose context has ended before the call.
+// turnAway returns the error for a caller whose context had already ended when it called.
 func (q *localQueue) turnAway(ctx context.Context) error {
 	q.mu.Lock()
 	isOverloaded := q.isOverloaded()
 	q.mu.Unlock()
 	if isOverloaded {
-		// It may have spent its time waiting for a processor.
+		// The caller may have spent its time waiting for a CPU, so report the state of the lock.
 		return q.lock.interrupted(ctx, q.waitError(ctx, 0))
 	}
 	return q.lock.unknown(endOf(ctx))
 }
 
-// waitError returns why a call had no lock when its context ended. If the local queue has not seen the lock
-// recently, one admitted caller asks for all.
+// waitError returns the error that says why a call had no lock when its context ended. If the local queue has no recent
+// answer about the lock, one admitted caller asks the server on behalf of all.
 func (q *localQueue) waitError(ctx context.Context, limit time.Duration) error {
 	at := time.Now()
 	if deadline, hasDeadline := ctx.Deadline(); hasDeadline && deadline.Before(at) {
-		// Thousands of goroutines with one deadline take a while to wake.
+		// Judge by the deadline and not by the current time, since thousands of goroutines with one deadline take a
+		// while to wake.
 		at = deadline
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.backsOff(limit) {
-		// No further script is worth the news.
+		// The server is slow, so a fresher answer is not worth a further script.
 		return q.withoutAnswer(errSlowServer)
 	}
 	if len(q.admitted) > 0 && at.Sub(q.latest.at) >= recent {
-		// The first caller may be the successor watch.
+		// Prefer a later caller to the first, which may have the successor watch.
 		q.admitted[min(len(q.admitted), overload.Crowd)-1].hurry()
 	}
 	if !q.knows(at) && len(q.admitted)+q.leaving > 0 && q.lock.client.closing.Err() == nil {
@@ -66,8 +67,8 @@ func (q *localQueue) waitError(ctx context.Context, limit time.Duration) error {
 
 // The methods below need q.mu.
 
-// withoutAnswer is for a call that can get no answer. The lock is busy only if the local queue has seen it held
-// not long ago, and the server has not fallen silent since.
+// withoutAnswer returns the error for a call that can get no answer from the server. That is ErrBusy only if the local
+// queue has seen the lock held not long ago, and the server has not fallen silent since.
 func (q *localQueue) withoutAnswer(otherwise error) error {
 	if q.lock.client.servers.Backlog(q.lock.key).IsSilent {
 		return q.lock.unknown(errUnanswered)
@@ -79,7 +80,8 @@ func (q *localQueue) withoutAnswer(otherwise error) error {
 	return q.lock.unknown(otherwise)
 }
 
-// knows reports whether the observation applies at this time. An outage lasts until an attempt is answered.
+// knows reports whether the latest observation is still valid at the given time. An outage counts until an attempt is
+// answered.
 func (q *localQueue) knows(at time.Time) bool {
 	return q.latest.err != nil && (at.Sub(q.latest.at) < recent || errors.Is(q.latest.err, ErrUnavailable))
 }
@@ -112,7 +114,8 @@ func (q *localQueue) spreadNews() {
 	}
 }
 
-// answerTimeout is longer with many callers, whose goroutines keep the process from reading replies.
+// answerTimeout returns how long a leaving caller waits for a silent server. The timeout is longer with many callers, whose
+// goroutines keep the process from reading replies.
 func (q *localQueue) answerTimeout() time.Duration {
 	if q.isOverloaded() || q.callers()+q.leaving >= overload.Crowd {
 		return maxLimit / 2
@@ -125,8 +128,9 @@ var errSlowServer = errors.New("the server is slow, so this call has sent nothin
 var errUnanswered = errors.New("the server has not answered yet")
 
 const (
-	// recent is about one polling interval. After a newer observation, another attempt is not worth its cost.
+	// recent is how long an observation counts as current: about one polling interval. Within that time, another
+	// attempt is not worth its cost.
 	recent = 250 * time.Millisecond
-	// maxAge is for how long a held lock counts as evidence.
+	// maxAge is for how long after the lock was seen held a call without an answer still gets ErrBusy.
 	maxAge = 2 * time.Second
 )

@@ -10,29 +10,29 @@ import (
 
 // waiters passes the scripts' messages on to the waiters of one client.
 //
-// They all have one channel. A script counts them as alive if that has a subscriber at its own server,
-// so the client subscribes at each primary where one of them waits.
+// All waiters of a client share one Pub/Sub channel. A script counts them as alive if the channel has a subscriber at
+// its own server, so the client subscribes at each primary where one of them waits.
 type waiters struct {
 	channel string
 
 	mu      sync.Mutex
 	byToken map[string]*waiter
-	// abandoned has, by key, the watch of a waiter that has given up before it was due. A new waiter takes it
-	// over, or else the first one that asks when it is due. If all waits are shorter than a grant,
-	// nobody would name a stopped client otherwise.
+	// abandoned has, by key, the successor watch of a waiter that has given up before the watch was due. A new waiter
+	// takes it over, or else the first one that asks when it is due. Otherwise, if all waits are shorter than a grant,
+	// nobody would report a stopped client.
 	abandoned map[string]successorWatch
 }
 
 type waiter struct {
-	// wakeup says that an attempt may succeed now. It has the fencing token of a hand-over, or zero.
+	// wakeup signals that an attempt may succeed now. It carries the fencing token of a hand-over, or zero.
 	wakeup chan int64
 	watch  chan successorWatch
-	// suspicion is the last watch that names a client. It needs waiters.mu.
+	// suspicion is the waiter's last successor watch that names a client. It needs waiters.mu.
 	suspicion successorWatch
 }
 
-// successorWatch names the channel that the lock was handed to, and when that grant ends. If the lock is
-// free then, that client is stopped, and the server skips its waiters.
+// successorWatch is a waiter's duty to check on a hand-over. It names the channel of the client that was handed the
+// lock, and when that grant ends. If the lock is free then, that client is stopped, and the server skips its waiters.
 type successorWatch struct {
 	suspect string
 	due     clock.Instant
@@ -46,7 +46,8 @@ func newWaiters() *waiters {
 	}
 }
 
-// add also returns the watch that the waiter takes over, if any.
+// add registers a waiter for the messages about its lock token. It also returns the abandoned successor watch that the
+// waiter takes over, if any.
 func (w *waiters) add(key, token string) (*waiter, successorWatch) {
 	added := &waiter{wakeup: make(chan int64, 1), watch: make(chan successorWatch, 1)}
 	w.mu.Lock()
@@ -57,7 +58,7 @@ func (w *waiters) add(key, token string) (*waiter, successorWatch) {
 	return added, added.suspicion
 }
 
-// remove reports whether the waiter has abandoned a watch, and when that is due.
+// remove unregisters a waiter. It reports whether the waiter leaves a successor watch behind, and when that is due.
 func (w *waiters) remove(key, token string, wasServed bool) (due clock.Instant, isAbandoned bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -84,7 +85,7 @@ func (w *waiters) hasAbandoned(key string) bool {
 	return isThere
 }
 
-// takeDue takes the abandoned watch of a key, if that is due.
+// takeDue removes and returns the abandoned successor watch of a key, if that is due.
 func (w *waiters) takeDue(key string) (watch successorWatch, isDue bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -96,8 +97,8 @@ func (w *waiters) takeDue(key string) (watch successorWatch, isDue bool) {
 	return watch, true
 }
 
-// wakeAll has all waiters ask again after a change of a primary or a subscription. They may have
-// missed a hand-over, or been removed as dead. Their tickets give them their places back.
+// wakeAll has all waiters ask again after a change of a primary or a subscription. They may have missed a hand-over, or
+// been removed as dead. Their tickets give them their positions back.
 func (w *waiters) wakeAll() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -114,7 +115,8 @@ func (w *waiters) IsWaiting() bool {
 	return len(w.byToken) > 0
 }
 
-// Deliver drops a message for a waiter that is gone, whose undo passes the lock on.
+// Deliver passes a script's message to its waiter. It drops a message for a waiter that is gone, since that waiter's
+// undo passes the lock on.
 func (w *waiters) Deliver(message wire.Message) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -135,7 +137,8 @@ func (w *waiters) Deliver(message wire.Message) {
 	}
 }
 
-// offer replaces the value in a channel with room for one. Its senders share a mutex.
+// offer puts a value into a channel of capacity one, and replaces any unread value. All senders must hold the same
+// mutex.
 func offer[T any](channel chan T, value T) {
 	select {
 	case <-channel:

@@ -43,7 +43,8 @@ func (l *Locker) Lock(ctx context.Context, job string) (gocron.Lock, error) {
 	return heldLock{guard}, nil
 }
 
-// try logs a failure, since gocron takes every error to mean that another scheduler runs the job.
+// try makes one attempt, and logs an unexpected failure, since gocron takes every error to mean that another scheduler
+// runs the job.
 func try(ctx context.Context, lock *tenure.Lock) (*tenure.Guard, error) {
 	guard, err := lock.TryAcquire(ctx)
 	// gocron cancels the context when it shuts down.
@@ -81,7 +82,8 @@ func (e *Elector) IsLeader(ctx context.Context) error {
 		return nil
 	}
 	if e.term != nil {
-		// The key may outlast the lease. The error is the loss, which the client has logged.
+		// Release the lost term, since the key may outlast the lease. The error is the loss, which the client has
+		// logged.
 		_ = e.term.Release(ctx)
 	}
 	term, err := try(ctx, e.lock)

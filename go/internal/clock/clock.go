@@ -1,4 +1,4 @@
-// Package clock has the time of leases.
+// Package clock has the clock by which leases are timed, and the allowance for its drift.
 package clock
 
 import "time"

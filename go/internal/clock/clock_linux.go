@@ -6,7 +6,7 @@ import "golang.org/x/sys/unix"
 func System() Instant {
 	var reading unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &reading); err != nil {
-		// Every kernel that Go supports has it. No lease is safe without a clock.
+		// Every kernel that Go supports has CLOCK_BOOTTIME. No lease is safe without a clock.
 		panic("tenure: cannot read CLOCK_BOOTTIME: " + err.Error())
 	}
 	return Instant(reading.Nano())

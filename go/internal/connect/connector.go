@@ -13,7 +13,7 @@ import (
 
 // Settings say how to connect. They are the same for all servers of a client.
 type Settings struct {
-	// Options are the user's. Their address is not used.
+	// Options are the user's go-redis options. Their address is not used.
 	Options redis.Options
 	// NewClient, if set, is the function by which a cluster's client gives each node its own options.
 	NewClient func(*redis.Options) *redis.Client
@@ -40,9 +40,9 @@ type Connector struct {
 // endpoint is what the links to one address have in common.
 type endpoint struct {
 	options redis.Options
-	// hooks is nil if the user has none.
+	// hooks runs the user's go-redis hooks. It is nil if the user has none.
 	hooks *sharedHooks
-	// lastLogin is the provider's last answer that the server has accepted, and not refused since.
+	// lastLogin has the last credentials from the provider that the server has accepted, and not refused since.
 	lastLogin atomic.Pointer[credentials]
 }
 
@@ -63,7 +63,7 @@ func NewSentinelConnector(settings Settings, given *redis.UniversalOptions) *Con
 // wait for a slow credentials provider.
 func (c *Connector) WasDeferred() bool { return c.wasDeferred.Load() }
 
-// NewLink sends nothing.
+// NewLink returns a link to this address, which connects only with its first command.
 func (c *Connector) NewLink(address string) *Link {
 	l := &Link{connector: c, endpoint: c.endpointAt(address)}
 	options := l.endpoint.options
@@ -86,7 +86,8 @@ func (c *Connector) NewLink(address string) *Link {
 	return l
 }
 
-// endpointAt calls the user's functions once for each address, and not under the mutex.
+// endpointAt returns the endpoint of an address, which it creates on demand. That calls the user's functions once for
+// each address, and not under the mutex.
 func (c *Connector) endpointAt(address string) *endpoint {
 	c.mu.Lock()
 	get := c.endpoints[address]
@@ -103,7 +104,7 @@ func (c *Connector) newEndpoint(address string) *endpoint {
 	options.Addr = address
 	options = forLink(&options, c.settings.Timeout)
 	if c.settings.NewClient != nil {
-		// That client is only a model, since it may repeat commands or have a pool.
+		// Use only the options of the user's client, since the client itself may repeat commands or have a pool.
 		model := c.settings.NewClient(&options)
 		options = forLink(model.Options(), c.settings.Timeout)
 		_ = model.Close()
@@ -121,7 +122,8 @@ func (c *Connector) newEndpoint(address string) *endpoint {
 	return e
 }
 
-// warn logs the first of a series of failures. A wait outlasts them, so no caller may see an error.
+// warn logs the first of a series of login failures. Waiting calls retry after those, so the log may be the only sign
+// of them.
 func (c *Connector) warn(failure *Failure) {
 	if !c.hasWarned.Swap(true) {
 		c.settings.Logger.Warn("tenure: a login failed, and is retried", "error", failure)

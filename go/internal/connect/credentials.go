@@ -12,7 +12,8 @@ type credentials struct{ username, password string }
 
 type provider = func(context.Context) (username, password string, err error)
 
-// providerOf is nil unless go-redis would call a function for each login.
+// providerOf returns the function that go-redis would call for the credentials of each login. It returns nil if there
+// is none, or for a streaming provider.
 func providerOf(options *redis.Options) provider {
 	if options.StreamingCredentialsProvider != nil {
 		return nil
@@ -30,12 +31,12 @@ func providerOf(options *redis.Options) provider {
 // loginChoice is the credentials that one link has used.
 type loginChoice struct {
 	used atomic.Pointer[credentials]
-	// isReused says that they are those of an earlier link.
+	// isReused says that the credentials come from an earlier link, since the provider was slow.
 	isReused atomic.Bool
 }
 
-// credentialsFrom prefers what the provider returns. If that is slow, it takes the last login that has worked,
-// since a lease may depend on this connection.
+// credentialsFrom returns the credentials for a login. It prefers the provider's answer. If the provider is slow, it
+// takes the last credentials that have worked, since a lease may depend on this connection.
 func (l *Link) credentialsFrom(ctx context.Context, provide provider) (string, string, error) {
 	type outcome struct {
 		credentials
@@ -65,18 +66,20 @@ func (l *Link) credentialsFrom(ctx context.Context, provide provider) (string, s
 	}
 }
 
-// rememberLogin is for a link that the server has admitted.
+// rememberLogin saves the fresh credentials of a link that the server has admitted, for later links.
 func (l *Link) rememberLogin() {
 	if !l.login.isReused.Load() {
 		l.endpoint.lastLogin.Store(l.login.used.Load())
 	}
 }
 
-// forgetLogin is for a link that the server has refused. It reports whether the provider's answer may do better.
+// forgetLogin discards the saved credentials if the server has refused them on this link. It reports whether the link
+// had reused them, so that the provider's answer may do better.
 func (l *Link) forgetLogin() bool {
 	l.endpoint.lastLogin.CompareAndSwap(l.login.used.Load(), nil)
 	return l.login.isReused.Load()
 }
 
-// providerTimeout is enough for a provider that has a token at hand, and a small part of any lease.
+// providerTimeout is how long a login waits for the provider before it reuses the last credentials. It is enough for a
+// provider that has a token at hand, and a small part of any lease.
 const providerTimeout = 20 * time.Millisecond

@@ -13,7 +13,8 @@ import (
 )
 
 const (
-	// headStart is how long an address of a name is tried alone, as RFC 8305 recommends.
+	// headStart is how long one IP address of a host name is tried before the next one starts too, as RFC 8305
+	// recommends.
 	headStart = 250 * time.Millisecond
 	// probeLimit is how long a second connection may take to find out whether the server uses TLS.
 	probeLimit = time.Second
@@ -23,7 +24,8 @@ var errPlainAnswer = errors.New("it answers without TLS")
 
 type dialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
 
-// dialerWith replaces the dialer of go-redis, which spends at least 2 s on each silent address of a name.
+// dialerWith returns a dialer, which uses TLS if config is set. It replaces the dialer of go-redis, which spends at
+// least 2 s on each silent IP address of a host name.
 func dialerWith(config *tls.Config) dialFunc {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := dialName(ctx, network, address)
@@ -95,8 +97,8 @@ func dialAny(ctx context.Context, dial dialFunc, network string, addresses []str
 	return nil, firstErr
 }
 
-// shakeHands closes the connection if it fails. A server without TLS waits for the end of what it takes
-// for a command, so a slow handshake is a reason to ask without TLS.
+// shakeHands runs the TLS handshake, and closes the connection if that fails. A server without TLS stays silent,
+// waiting for the end of what it takes for a command. So after a slow handshake, a second connection asks without TLS.
 func shakeHands(ctx context.Context, conn net.Conn, config *tls.Config, network, address string) (net.Conn, error) {
 	if config.ServerName == "" {
 		config = config.Clone()
@@ -122,9 +124,8 @@ func shakeHands(ctx context.Context, conn net.Conn, config *tls.Config, network,
 	return &alertedConn{Conn: secure}, nil
 }
 
-// alertedConn reports why a server has closed the connection before the first command. With TLS 1.3,
-// the refusal of a client certificate comes after the handshake, and go-redis reads nothing after a
-// failed write.
+// alertedConn is a TLS connection whose first write reports the alert with which the server has closed it. With TLS
+// 1.3, the refusal of a client certificate comes after the handshake, and go-redis reads nothing after a failed write.
 type alertedConn struct {
 	*tls.Conn
 	hasWritten atomic.Bool
@@ -146,7 +147,7 @@ func isAlert(err error) bool {
 	return errors.As(err, &failure) && failure.Op == "remote error"
 }
 
-// answersPlainly sends only PING, so it shows no secret.
+// answersPlainly reports whether the server answers without TLS. It sends only PING, so it reveals no secret.
 func answersPlainly(ctx context.Context, network, address string) bool {
 	ctx, cancel := context.WithTimeout(ctx, probeLimit)
 	defer cancel()

@@ -32,11 +32,12 @@ type diagnosis struct {
 type remedy int
 
 const (
-	// wait: time must pass.
+	// wait says that the failure should pass by itself.
 	wait remedy = iota
-	// renew: somebody must replace a token or a certificate, or repair the server. Waits outlast that.
+	// renew says that somebody must replace a token or a certificate, or repair the server. Waiting calls keep retrying
+	// meanwhile.
 	renew
-	// correct: somebody must change a setting.
+	// correct says that somebody must change a setting.
 	correct
 )
 
@@ -45,7 +46,8 @@ func (f *Failure) Error() string {
 	return f.address + " " + f.what + " (" + cause + "); " + f.advice
 }
 
-// Unwrap hides the timeout of a provider, which callers would take for the silence of the server.
+// Unwrap returns the cause, unless that is a timeout. Callers would take a credentials provider's timeout for the
+// silence of the server.
 func (f *Failure) Unwrap() error {
 	if isTimeout(f.cause) {
 		return nil
@@ -71,7 +73,8 @@ func isOfLogin(err error) bool {
 	return err != nil && (redis.HasErrorPrefix(err, "NOAUTH") || redis.HasErrorPrefix(err, "WRONGPASS"))
 }
 
-// explain returns a [Failure], or the error itself if that says all that is known.
+// explain turns an error of connecting or logging in into a [Failure] with advice. It returns the error itself if that
+// says all that is known.
 func (l *Link) explain(ctx context.Context, err error) error {
 	if greeting := l.greeting.Load(); greeting != nil && isHangUp(err) {
 		err = *greeting
@@ -146,12 +149,13 @@ func (l *Link) ofReply(err error) diagnosis {
 	case isOutage(err):
 		return diagnosis{"cannot serve now", "try again later", wait}
 	default:
-		// Services have their own words for an outage of whatever checks their logins.
+		// An unknown refusal is not permanent, since each service has its own error text for an outage of whatever
+		// checks its logins.
 		return diagnosis{"has refused the connection", "check its log, and " + names, renew}
 	}
 }
 
-// isLoginOutage knows the words after which ElastiCache and Memorystore advise a retry.
+// isLoginOutage reports whether the error is one after which ElastiCache or Memorystore advises retrying the login.
 func isLoginOutage(err error) bool {
 	return says(err, "service is not available", "exceeded limit of iam", "err_iam_exhausted", "err_iam_other")
 }
@@ -161,7 +165,8 @@ func hasProvider(options *redis.Options) bool {
 		options.StreamingCredentialsProvider != nil
 }
 
-// isOutage knows the passing states of a server, and how Envoy and twemproxy report that they have none.
+// isOutage reports whether the error shows a transient state of a server, or that Envoy or twemproxy cannot reach its
+// server.
 func isOutage(err error) bool {
 	for _, code := range []string{"LOADING", "BUSY", "MASTERDOWN", "CLUSTERDOWN", "TRYAGAIN", "OOM", "MISCONF"} {
 		if redis.HasErrorPrefix(err, code) {
@@ -171,8 +176,9 @@ func isOutage(err error) bool {
 	return says(err, "upstream", "connection refused", "connection reset", "timed out", "broken pipe", "unreachable")
 }
 
-// unlessItHasWorked lets a wrong setting fail at once, and lets waits outlast a change at the server.
-// For example, client and server do not get new certificates at the same moment.
+// unlessItHasWorked returns the remedy renew if these settings have worked before, and otherwise correct. So a wrong
+// setting fails at once, while waits outlast a change at the server. For example, client and server do not get new
+// certificates at the same moment.
 func (l *Link) unlessItHasWorked() remedy {
 	if l.connector.hasWorked.Load() {
 		return renew
@@ -218,7 +224,7 @@ func (l *Link) ofTLS(err error) (found diagnosis, isKnown bool) {
 	}
 }
 
-// isHangUp knows each way in which a closed connection shows, which depends on who was faster.
+// isHangUp reports whether the peer has closed the connection. Which error shows that depends on timing.
 func isHangUp(err error) bool {
 	for _, sign := range []error{io.EOF, io.ErrUnexpectedEOF, io.ErrClosedPipe, syscall.ECONNRESET, syscall.EPIPE} {
 		if errors.Is(err, sign) {

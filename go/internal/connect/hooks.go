@@ -11,8 +11,8 @@ import (
 // sharedHooks runs the user's hooks for all links to one address. Adding them to each link would leak,
 // since functions such as redisotel.InstrumentMetrics keep every client that they are given.
 //
-// go-redis does not show a client's hooks. So they are added to a client that never connects, between
-// a head that takes their chain, and a tail that leads on to the link in the context.
+// go-redis does not expose a client's hooks. So they are added to a client that never connects, between two hooks of
+// ours: head captures their chain, and tail continues with the link that the context carries.
 type sharedHooks struct {
 	dial     redis.DialHook
 	process  redis.ProcessHook

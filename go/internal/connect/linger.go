@@ -2,14 +2,14 @@ package connect
 
 import "net"
 
-// What the kernel does with the unsent bytes of a closed socket. If it delivers them, an abandoned attempt
-// can take the lock minutes later, when its program has ended and nobody undoes it.
+// The SO_LINGER values, which say what the kernel does with the unsent bytes of a closed socket. If it delivers them,
+// an abandoned attempt can take the lock minutes later, when its program has ended and nobody undoes it.
 const (
 	deliverUnsent = -1
 	discardUnsent = 0
 )
 
-// setLinger does nothing if a user's dialer hides the TCP socket.
+// setLinger sets SO_LINGER on the TCP socket under conn. It does nothing if a user's dialer hides that socket.
 func setLinger(conn net.Conn, seconds int) {
 	switch conn := conn.(type) {
 	case interface{ SetLinger(int) error }:

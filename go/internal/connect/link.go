@@ -12,7 +12,8 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-// ErrReconnected keeps go-redis from replacing a connection unnoticed.
+// ErrReconnected says that a link's one connection has ended. Failing with it keeps go-redis from replacing the
+// connection unnoticed.
 var ErrReconnected = errors.New("the connection was closed")
 
 // Link is a go-redis client that connects only once, with its first command. A pool could neither drop
@@ -21,10 +22,10 @@ type Link struct {
 	connector *Connector
 	endpoint  *endpoint
 	server    *redis.Client
-	// meter may be nil.
+	// meter counts and limits the bytes received. It may be nil.
 	meter *Meter
 
-	// socket is the latest that go-redis has dialed.
+	// socket is the latest connection that go-redis has dialed.
 	socket atomic.Pointer[net.Conn]
 	stage  atomic.Int32
 	login  loginChoice
@@ -41,16 +42,16 @@ type Link struct {
 	greeting atomic.Pointer[error]
 }
 
-// Close also ends a command that waits for its reply. It may be called again.
+// Close closes the connection, which also ends a command that waits for its reply. It may be called again.
 func (l *Link) Close() {
 	if socket := l.socket.Load(); socket != nil && !l.awaitsReply.Load() {
 		setLinger(*socket, deliverUnsent)
 	}
-	// The error changes nothing.
+	// A failure to close leaves nothing to do.
 	_ = l.server.Close()
 }
 
-// HangUp ends a subscription's login, which Close does not.
+// HangUp closes the socket itself. That interrupts a subscription that is still logging in, which Close does not.
 func (l *Link) HangUp() {
 	if socket := l.socket.Load(); socket != nil {
 		_ = (*socket).Close()
@@ -63,7 +64,8 @@ func (l *Link) Subscribe(ctx context.Context) *redis.PubSub {
 	return l.server.Subscribe(ctx)
 }
 
-// RoundTrip fails unless each command gets a reply, which may be a refusal.
+// RoundTrip sends the commands together, and waits for their replies. It fails unless each command gets a reply, which
+// may be a refusal.
 func (l *Link) RoundTrip(ctx context.Context, commands ...*redis.Cmd) error {
 	l.awaitsReply.Store(true)
 	failure := l.process(ctx, commands)
@@ -100,14 +102,14 @@ func (l *Link) noteSuccess() {
 	}
 }
 
-// process returns the first error of any command.
+// process sends the commands, as a pipeline if there are several, and returns the first error of any.
 func (l *Link) process(ctx context.Context, commands []*redis.Cmd) error {
 	if len(commands) == 1 {
 		return l.server.Process(ctx, commands[0])
 	}
 	pipeline := l.server.Pipeline()
 	for _, command := range commands {
-		// It only queues the command.
+		// Process only queues the command here, so it has no error to check.
 		_ = pipeline.Process(ctx, command)
 	}
 	_, err := pipeline.Exec(ctx)

@@ -22,7 +22,8 @@ const (
 	loggedIn
 )
 
-// Hello logs in at a server for locks, and returns its HELLO. The reply is empty if the server lacks HELLO.
+// Hello logs in at a server for locks, and returns its reply to HELLO. It refuses a sentinel. The reply is empty if the
+// server lacks HELLO.
 func (l *Link) Hello(ctx context.Context) (*redis.Cmd, error) {
 	hello := redis.NewCmd(ctx, "hello", "2")
 	if err := l.RoundTrip(ctx, hello); err != nil {
@@ -45,13 +46,14 @@ func (l *Link) Hello(ctx context.Context) (*redis.Cmd, error) {
 
 var errSentinel = errors.New("it is a sentinel")
 
-// lacksHello reports whether a refusal concerns only that command. After any other, the server would
+// lacksHello reports whether a refusal concerns only the command HELLO. After any other refusal, the server would
 // refuse the next command too, or its role would stay unchecked.
 func lacksHello(err error) bool {
 	return says(err, "noproto", "noperm", "unknown command", "unknown protocol", "unsupported", "not support")
 }
 
-// says reports whether a reply has one of these parts, apart from the arguments that it quotes.
+// says reports whether the error text contains one of these lower-case parts. It ignores case, and the arguments that
+// the error quotes.
 func says(err error, parts ...string) bool {
 	errorText := strings.ToLower(withoutArguments(err.Error()))
 	for _, part := range parts {
@@ -68,7 +70,8 @@ func withoutArguments(errorText string) string {
 	return errorText
 }
 
-// finishLogin runs after go-redis has sent the password and selected the database.
+// finishLogin is the link's OnConnect, which go-redis calls after it has sent the password and selected the database.
+// It runs the user's OnConnect, sets the client's name, and refuses a reconnection.
 func (l *Link) finishLogin(ctx context.Context, conn *redis.Conn) error {
 	if l.stage.Load() >= inOnConnect {
 		return ErrReconnected
@@ -90,7 +93,8 @@ func (l *Link) finishLogin(ctx context.Context, conn *redis.Conn) error {
 	return nil
 }
 
-// setName prefers HELLO, which needs no permission. Locks also work on a connection without a name.
+// setName names the connection. It prefers HELLO, which needs no permission, and ignores a refusal, since locks also
+// work without a name.
 func setName(ctx context.Context, conn *redis.Conn, name string) error {
 	err := conn.Process(ctx, redis.NewCmd(ctx, "hello", "2", "setname", name))
 	if wire.IsRefusal(err) {
@@ -102,7 +106,8 @@ func setName(ctx context.Context, conn *redis.Conn, name string) error {
 	return err
 }
 
-// watchProvider keeps a slow first token from passing for a wrong address.
+// watchProvider sets wasDeferred if the credentials provider is slow before the first successful login. That keeps a
+// slow first token from passing for a wrong address.
 func (l *Link) watchProvider() {
 	if !hasProvider(&l.endpoint.options) || l.connector.hasWorked.Load() {
 		return
@@ -114,7 +119,8 @@ func (l *Link) watchProvider() {
 	})
 }
 
-// slowProvider is less than the time limit of any attempt.
+// slowProvider is the time after which a credentials provider counts as slow. It is less than the time limit of any
+// attempt.
 const slowProvider = 250 * time.Millisecond
 
 // witness is a hook that sees how far go-redis gets with the login, since its errors do not tell.
@@ -122,15 +128,15 @@ type witness struct{ link *Link }
 
 func (w witness) DialHook(next redis.DialHook) redis.DialHook {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
-		// go-redis replaces a subscription's connection before it reports the failure, and under a mutex
-		// that Close needs. Other links fail in finishLogin, since go-redis logs their failed dials.
+		// Refuse to redial a subscription: go-redis replaces its connection before it reports the failure, and under a
+		// mutex that Close needs. Other links fail in finishLogin instead, since go-redis logs their failed dials.
 		if w.link.isForMessages.Load() && w.link.socket.Load() != nil {
 			return nil, ErrReconnected
 		}
 		conn, err := next(ctx, network, address)
 		if err == nil {
 			if !w.link.isForMessages.Load() {
-				// Already now, since go-redis closes the socket itself when a request times out.
+				// Set this now and not in Close, since go-redis closes the socket itself when a request times out.
 				setLinger(conn, discardUnsent)
 			}
 			w.link.socket.Store(&conn)
@@ -138,7 +144,7 @@ func (w witness) DialHook(next redis.DialHook) redis.DialHook {
 			w.link.watchProvider()
 		}
 		if err == nil && ctx.Err() != nil {
-			// HangUp may have come too early.
+			// HangUp may have been called before the socket was stored, so call it again.
 			w.link.HangUp()
 		}
 		if err == nil && w.link.meter != nil {

@@ -15,7 +15,7 @@ type Meter struct {
 	Received atomic.Int64
 }
 
-// SetMeter must precede the link's first command.
+// SetMeter lets meter count and limit what the link receives. Call it before the link's first command.
 func (l *Link) SetMeter(meter *Meter) { l.meter = meter }
 
 type meteredConn struct {

@@ -22,7 +22,7 @@ var Ignored = []string{
 	// Locks are at primaries, which tenure finds by itself.
 	"ReadOnly", "RouteByLatency", "RouteByLatencyTolerance", "RouteRandomly", "MaxRedirects", "NodeAddress",
 	"FailingTimeoutSeconds", "DisableRoutingPolicies", "ShardPicker", "ClusterStateReloadInterval", "CommandMetadata",
-	// So the login takes one round trip, needs no further permission, and starts no cache.
+	// Without these, the login takes one round trip, needs no further permission, and starts no cache.
 	"Protocol", "UnstableResp3", "DisableIdentity", "DisableIndentity", "IdentitySuffix",
 	"PushNotificationProcessor", "MaintNotificationsConfig", "ClientSideCache", "ClientSideCacheConfig",
 	"ClientSideCacheTrackingMode", "ClientSideCacheable", "ClientSideCacheStrategy",
@@ -46,11 +46,11 @@ func Convert[T any](from any) T {
 	return to
 }
 
-// dialTimeout is the default of go-redis. With less, the user's Dialer may never get to the second
-// address of a name. No request waits for that long.
+// dialTimeout limits a dial, and is the default of go-redis. With less, the user's Dialer may never get to the second
+// IP address of a host name. No request waits for that long.
 const dialTimeout = 5 * time.Second
 
-// forLink sets the options that a lock cannot leave to its user.
+// forLink returns the user's options for one link, with our own values for those that a lock cannot leave to its user.
 func forLink(given *redis.Options, timeout time.Duration) redis.Options {
 	options := Convert[redis.Options](given)
 	options.ContextTimeoutEnabled = true
@@ -71,7 +71,7 @@ func forLink(given *redis.Options, timeout time.Duration) redis.Options {
 	return options
 }
 
-// forSentinels replaces the primary's login and database.
+// forSentinels returns the options with the sentinels' login and database 0, in place of the primary's.
 func forSentinels(options redis.Options, given *redis.UniversalOptions) redis.Options {
 	options.DB = 0
 	options.Username = given.SentinelUsername
@@ -85,7 +85,8 @@ func forSentinels(options redis.Options, given *redis.UniversalOptions) redis.Op
 	return options
 }
 
-// fieldOf is not valid if this version of go-redis lacks the option.
+// fieldOf returns the named field of a pointer to go-redis options. The result is not valid if this version of go-redis
+// lacks the field.
 func fieldOf(options any, name string) reflect.Value {
 	return reflect.ValueOf(options).Elem().FieldByName(name)
 }

@@ -1,4 +1,5 @@
-// Package flow has what an attempt waits for in the client, before it is sent. It does no I/O.
+// Package flow holds attempts back in the client before they are sent: while too many are under way, or behind a
+// pending release of their key. It does no I/O.
 package flow
 
 import (
@@ -12,20 +13,20 @@ import (
 // Control limits the attempts of one client.
 type Control struct {
 	Window Window
-	// failedUndos counts those that are being repeated.
+	// failedUndos counts the undos that have failed, and are being repeated.
 	failedUndos atomic.Int64
 }
 
-// Window has an element for each attempt under way. A client has one, and each of its local queues
-// has one for its tries.
+// Window is a counting semaphore with an element for each attempt under way. A client has one, and each of its local
+// queues has one for TryAcquire.
 type Window chan struct{}
 
 func NewControl() *Control { return &Control{Window: make(Window, WindowSize)} }
 
 func (w Window) Leave() { <-w }
 
-// TimeInWindow frees the slot of an overdue attempt. Attempts at one silent node of a cluster must not keep
-// the window from the others.
+// TimeInWindow starts the timer that frees an attempt's slot once the attempt is overdue. Attempts at one silent node
+// of a cluster must not fill the window for the other nodes.
 func (f *Control) TimeInWindow() (overdue *time.Timer) {
 	return time.AfterFunc(overdueAfter, f.Window.Leave)
 }
@@ -40,7 +41,7 @@ func (f *Control) BeginFailedUndo() { f.failedUndos.Add(1) }
 
 func (f *Control) EndFailedUndo() { f.failedUndos.Add(-1) }
 
-// CheckUndos fails while an outage has left too many undos.
+// CheckUndos returns an error while [MaxFailedUndos] or more undos are being repeated, as during an outage.
 func (f *Control) CheckUndos() error {
 	if f.failedUndos.Load() < MaxFailedUndos {
 		return nil
@@ -50,10 +51,12 @@ func (f *Control) CheckUndos() error {
 }
 
 const (
-	// WindowSize attempts take a server about 20 ms.
+	// WindowSize limits the concurrent attempts of a client. That many take a server about 20 ms.
 	WindowSize = 512
-	// MaxFailedUndos bounds the goroutines that an outage leaves. From there on, no acquisition begins.
+	// MaxFailedUndos is the number of failed undos at which no new acquisition begins. It bounds the goroutines that an
+	// outage leaves.
 	MaxFailedUndos = 4096
-	// overdueAfter is within which a healthy server on a busy machine answers.
+	// overdueAfter is when an unanswered attempt gives up its slot in the window. A healthy server on a busy machine
+	// answers sooner.
 	overdueAfter = 250 * time.Millisecond
 )

@@ -5,13 +5,13 @@ import (
 	"sync"
 )
 
-// PendingReleases are the releases and undos whose first request has not ended. They use other
-// connections than attempts, so a try could overtake them, and find its own client at the lock.
+// PendingReleases tracks the releases and undos whose first request has not ended. They use other connections than
+// attempts, so a TryAcquire could overtake them, and find the lock still held by its own client.
 type PendingReleases struct {
 	// No other mutex is locked under mu.
 	mu    sync.Mutex
 	begun uint64
-	// byKey has the oldest first, which has not ended, and no empty list.
+	// byKey has each key's releases, oldest first. No list is empty, and the first release of each has not ended.
 	byKey map[string][]*PendingRelease
 }
 
@@ -19,7 +19,7 @@ type PendingRelease struct {
 	key      string
 	number   uint64
 	hasEnded bool
-	// done is made by the first try that waits for it.
+	// done is closed when the release ends. It is nil until a TryAcquire waits for it.
 	done chan struct{}
 }
 
@@ -61,7 +61,7 @@ func (p *PendingReleases) End(r *PendingRelease) {
 	}
 }
 
-// Await returns when the earlier releases of this key have ended, or the call has.
+// Await waits until all earlier releases of this key have ended, or until ctx or closing ends.
 func (p *PendingReleases) Await(ctx, closing context.Context, key string) {
 	oldest, arrival := p.oldest(key)
 	for oldest != nil && oldest.number <= arrival {

@@ -1,6 +1,6 @@
 package overload
 
-// A caller that times out costs the server an attempt and an undo. If it is slow, those fill its time, and no grant
+// A caller that times out costs the server an attempt and an undo. At a slow server, those fill its time, and no grant
 // arrives before its caller has left. So a local queue then spaces out its first attempts. A longer route delays
 // answers too, and no backoff shortens that. So a caller backs off only if the delay leaves it little time for a
 // hand-over, and not if the delay stays constant or the lock is free.
@@ -15,26 +15,28 @@ import (
 type backoff struct {
 	// hasFailed says that a caller has asked the server in vain, and none has got the lock since.
 	hasFailed bool
-	// slowDelay is the last delay that has lasted and was too long for its caller. It counts until slowUntil.
+	// slowDelay is the server's last delay that was persistent, and too long for its caller. It counts until slowUntil.
 	slowDelay time.Duration
 	slowUntil time.Time
-	// interval doubles with each start, and halves with each grant.
+	// interval is the mean time between two first attempts, before its bounds apply. It doubles with each such attempt,
+	// and halves with each grant.
 	interval  time.Duration
 	lastStart time.Time
-	// jitter is in percent of the interval, so that clients do not return together.
+	// jitter scales the interval by a random percentage, so that clients do not return together.
 	jitter int
 }
 
-// IsServerSlow reports whether the delay has lasted, so that it is no single stall.
+// IsServerSlow reports whether the server has recently had a long delay that persisted, unlike a single stall.
 func (o *Rule) IsServerSlow(now time.Time) bool { return now.Before(o.backoff.slowUntil) }
 
-// MayBackOff is false until a caller has asked the server in vain.
+// MayBackOff reports whether a backoff is possible: a caller has asked the server in vain, and none has got the lock
+// since.
 func (o *Rule) MayBackOff() bool { return o.backoff.hasFailed }
 
 // LastStart is when the latest caller made its first attempt.
 func (o *Rule) LastStart() time.Time { return o.backoff.lastStart }
 
-// RecordFailure is for a caller that has asked the server, and has left without the lock.
+// RecordFailure records that a caller has asked the server, and has left without the lock.
 func (o *Rule) RecordFailure(began time.Time, random int) {
 	o.backoff.hasFailed = true
 	if began.After(o.backoff.lastStart) {
@@ -43,7 +45,7 @@ func (o *Rule) RecordFailure(began time.Time, random int) {
 	o.backoff.jitter = 50 + random%100
 }
 
-// RecordStart is for the first attempt of a caller with this limit.
+// RecordStart records the first attempt of a caller with this timeout. During a backoff, it doubles the interval.
 func (o *Rule) RecordStart(now time.Time, backlog transport.Backlog, limit time.Duration) {
 	if interval := o.Interval(now, backlog, limit); interval > 0 {
 		o.backoff.interval = 2 * interval
@@ -51,7 +53,8 @@ func (o *Rule) RecordStart(now time.Time, backlog transport.Backlog, limit time.
 	o.backoff.lastStart = now
 }
 
-// NextStart is when a caller with this limit may make its first attempt. It is zero if that need not back off.
+// NextStart returns when a caller with this timeout may make its first attempt, or the zero time if it need not back
+// off.
 func (o *Rule) NextStart(now time.Time, backlog transport.Backlog, limit time.Duration) time.Time {
 	interval := o.Interval(now, backlog, limit)
 	if interval == 0 {
@@ -60,7 +63,8 @@ func (o *Rule) NextStart(now time.Time, backlog transport.Backlog, limit time.Du
 	return o.backoff.lastStart.Add(interval * time.Duration(o.backoff.jitter) / 100)
 }
 
-// Interval learns from the backlog, and returns the mean time between two starts, or zero.
+// Interval updates the backoff from the server's backlog. It returns the mean time between two first attempts, or zero
+// if a caller with this timeout need not back off.
 func (o *Rule) Interval(now time.Time, backlog transport.Backlog, timeout time.Duration) time.Duration {
 	b := &o.backoff
 	if !b.hasFailed {
@@ -69,7 +73,7 @@ func (o *Rule) Interval(now time.Time, backlog transport.Backlog, timeout time.D
 	if IsLong(timeout) {
 		timeout = o.timeoutWait
 	}
-	// The round trips of a hand-over would take most of the wait.
+	// A delay is harmful if the round trips of a hand-over would take most of the caller's timeout.
 	isHarmful := func(delay time.Duration) bool { return delay > max(transport.LongDelay, timeout/4) }
 	delay := backlog.Delay
 	if backlog.IsSteady {
@@ -80,13 +84,14 @@ func (o *Rule) Interval(now time.Time, backlog transport.Backlog, timeout time.D
 		b.interval = 0
 		return 0
 	}
-	// A single stall leaves no memory, so the backoff ends with it.
+	// Remember only a delay that persists, so that the backoff for a single stall ends with the stall.
 	if isHarmful(delay) && (isSlow || backlog.IsLasting) {
 		b.slowDelay = delay
 		b.slowUntil = now.Add(backoffMemory)
 	}
 	isConcerned := isHarmful(delay) || isSlow && isHarmful(b.slowDelay)
-	// Attempts that come too late even for a free lock would keep a saturated server so.
+	// A lock that was seen free needs no backoff, unless the delay exceeds the timeout. Attempts would then fail
+	// anyway, and keep the server saturated.
 	canSucceed := backlog.FreeAt.After(b.lastStart) && delay < timeout
 	if !isConcerned || canSucceed || delay < minBackoffDelay {
 		return 0
@@ -96,11 +101,12 @@ func (o *Rule) Interval(now time.Time, backlog transport.Backlog, timeout time.D
 }
 
 const (
-	// backoffMemory outlasts the quiet moments that the backoff itself causes.
+	// backoffMemory is how long a server counts as slow after a persistent delay. It outlasts the quiet moments that
+	// the backoff itself causes.
 	backoffMemory = 15 * time.Second
-	// Below minBackoffDelay, the server has recovered.
+	// minBackoffDelay is the delay below which the server counts as recovered.
 	minBackoffDelay = 2 * time.Millisecond
-	// An interval is from minFactor to maxFactor times the delay.
+	// The backoff's interval is from minFactor to maxFactor times the server's delay.
 	minFactor   = 8
 	maxFactor   = 128
 	maxInterval = time.Minute

@@ -14,46 +14,51 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-// Rule is what one local queue has learnt. A timeout is a caller whose time has run out while it waited
-// or held the lock.
+// Rule is what one local queue has learnt about overload and the server's speed. Here, a timeout is a caller whose time
+// has run out while it waited or held the lock. A spread is a mean head start.
 //
-// In each method, callers is how many wait in the local queue, without one that arrives.
+// In each method, callers is the number of callers in the local queue, not counting one that is arriving.
 type Rule struct {
-	// told is the spread in the server's last reply that had one. It applies until toldEnd.
+	// told is the mean head start from the server's last reply that had one. It applies until toldEnd.
 	told    time.Duration
 	toldEnd time.Time
 
 	// excess is by how many the recent timeouts outnumber twice the grants.
 	excess int
-	// The recent timeouts count until timeoutsEnd. timeoutWait is the wait of the one that counts the longest.
+	// timeoutsEnd is until when the recent timeouts count. timeoutWait is how long the caller had waited whose timeout
+	// has set timeoutsEnd.
 	timeoutsEnd time.Time
 	timeoutWait time.Duration
-	// hasCrowdTimedOut says that one of them happened in a crowd, which may have left together and be on its way back.
+	// hasCrowdTimedOut says that a recent timeout happened among more than [Crowd] callers, who may have left together
+	// and be on their way back.
 	hasCrowdTimedOut bool
-	// hasDrawn says that the last newcomer with a short timeout has found a crowd. In a shutdown, many leave and nobody comes.
+	// hasDrawn says that the last new caller with a short timeout has found the lock crowded, and so drew a head start.
+	// That tells an overload from a shutdown, in which many leave and nobody comes.
 	hasDrawn bool
-	// Until hiddenTimeoutsUntil, callers that show no limit are taken to have an invisible one.
+	// hiddenTimeoutsUntil is until when callers with a long or no deadline are treated as having a short one, since
+	// such a caller has recently given up. A caller whose context can never end is exempt.
 	hiddenTimeoutsUntil time.Time
 
 	backoff backoff
 }
 
-// Arrival is how a new caller takes its place.
+// Arrival says how a new caller gets its position in the queue.
 type Arrival struct {
-	// A patient caller can wait long, so it keeps the arrival order in any overload.
+	// IsPatient says that the caller can wait long, so it keeps the arrival order in any overload.
 	IsPatient bool
-	// Spread is its mean head start, or zero.
+	// Spread is the caller's mean head start, or zero for none.
 	Spread time.Duration
 }
 
-// Arrive takes the limit that the caller shows, which may be [Unlimited] or [SurelyUnlimited].
+// Arrive records a new caller, and returns how to rank it. limit is the caller's timeout from [LimitOf], which may be
+// [Unlimited] or [SurelyUnlimited].
 func (o *Rule) Arrive(now time.Time, callers int, limit time.Duration) Arrival {
 	if callers == 0 {
 		// The server ends an overload when its queue empties, and tells only waiters.
 		o.toldEnd = time.Time{}
 	}
 	if callers == 0 && !o.hasDrawn && !now.Add(o.timeoutWait).Before(o.timeoutsEnd) {
-		// They have all left, and nobody has come for a whole wait, as after a shutdown.
+		// All callers have left, and none has come for a whole wait, as after a shutdown. So forget their timeouts.
 		o.excess = 0
 	}
 	if limit == SurelyUnlimited || IsLong(limit) && !now.Before(o.hiddenTimeoutsUntil) {
@@ -63,10 +68,12 @@ func (o *Rule) Arrive(now time.Time, callers int, limit time.Duration) Arrival {
 	return Arrival{Spread: o.Spread(now)}
 }
 
-// IsLong reports whether a caller with this limit seems able to wait long. Its timeout is a hidden one.
+// IsLong reports whether a caller with this timeout seems able to wait long. If such a caller gives up, that counts as
+// a hidden timeout.
 func IsLong(limit time.Duration) bool { return limit > LongWait }
 
-// LimitOf is the limit that a caller with this context shows.
+// LimitOf returns the timeout that a context shows: the time until its deadline, or else [Unlimited] or
+// [SurelyUnlimited].
 func LimitOf(ctx context.Context) time.Duration {
 	if deadline, hasDeadline := ctx.Deadline(); hasDeadline {
 		return min(time.Until(deadline), Unlimited)
@@ -77,12 +84,13 @@ func LimitOf(ctx context.Context) time.Duration {
 	return Unlimited
 }
 
-// HeadStart takes a multiple with an exponential distribution, so that a caller's chance hardly depends on how long others have waited.
+// HeadStart scales the mean head start by a capped random multiple. The multiple must be exponentially distributed, so
+// that a caller's chance hardly depends on how long others have waited.
 func HeadStart(spread time.Duration, multiple float64) time.Duration {
 	return time.Duration(min(multiple, maxMultiple) * float64(spread))
 }
 
-// RecordSpread takes the spread of a reply, which is zero without overload.
+// RecordSpread records the mean head start from a server's reply, which is zero without overload.
 func (o *Rule) RecordSpread(now time.Time, spread time.Duration) {
 	if spread > 0 {
 		o.told = min(spread, MaxSpread)
@@ -125,7 +133,8 @@ func (o *Rule) Spread(now time.Time) time.Duration {
 	return 0
 }
 
-// HasDrawn reports whether the last newcomer with a short timeout has found a crowd.
+// HasDrawn reports whether the last new caller with a short timeout has found the lock crowded, and so drew a head
+// start.
 func (o *Rule) HasDrawn() bool { return o.hasDrawn }
 
 // isCrowded reports whether many callers mostly time out. In arrival order, each would cost two scripts.
@@ -133,20 +142,22 @@ func (o *Rule) isCrowded(now time.Time) bool {
 	return o.hasCrowdTimedOut && o.excess >= CrowdTimeouts && now.Before(o.timeoutsEnd)
 }
 
-// Report is for a release or an undo. timedOutAfter is the wait of its caller if that has timed out, or else zero.
+// Report returns the timeouts that a release or an undo reports to the server. timedOutAfter is how long its caller had
+// waited if that caller has timed out, or else zero.
 func (o *Rule) Report(now time.Time, callers int, timedOutAfter time.Duration) wire.Timeouts {
 	// A crowd's report also says that further callers are about to join.
 	if o.hasDrawn && callers > Crowd && o.isCrowded(now) {
 		return wire.Timeouts{Count: CrowdTimeouts, Spread: o.timeoutWait}
 	}
 	if timedOutAfter > 0 {
-		// Twice, since draws prevent the wasted grants that would prolong such an overload.
+		// Report twice the wait, since head starts prevent the wasted grants that would prolong such an overload.
 		return wire.Timeouts{Count: 1, Spread: min(2*timedOutAfter, MaxSpread)}
 	}
 	return wire.Timeouts{}
 }
 
-// RemembersUntil is how long a local queue without callers must be kept. It may be in the past.
+// RemembersUntil returns until when a local queue without callers must be kept, so that its next callers can use what
+// it has learnt. The time may be in the past.
 func (o *Rule) RemembersUntil() time.Time {
 	ends := [3]time.Time{o.hiddenTimeoutsUntil, o.backoff.slowUntil}
 	if o.excess >= CrowdTimeouts {
@@ -156,22 +167,24 @@ func (o *Rule) RemembersUntil() time.Time {
 }
 
 const (
-	// Unlimited is the limit of a caller that shows none, but may still be cancelled.
+	// Unlimited is the timeout of a caller that has no deadline, but may still be cancelled.
 	Unlimited = SurelyUnlimited - 1
-	// SurelyUnlimited is the limit of a caller whose wait cannot run out.
+	// SurelyUnlimited is the timeout of a caller whose context can never end.
 	SurelyUnlimited time.Duration = math.MaxInt64
-	// LongWait is the longest timeout that is short, and how long a hidden one counts.
+	// LongWait is the longest timeout that counts as short. It is also how long the rule remembers that a caller with a
+	// longer one has given up.
 	LongWait = time.Minute
 
-	// More callers than this are a crowd.
+	// Crowd is the number of callers above which a local queue counts as crowded.
 	Crowd = 8
 )
 
-// These are as in the scripts.
+// These constants have the same values as in the Lua scripts.
 const (
-	// CrowdTimeouts is the excess from which a crowd draws, and the count in its report.
+	// CrowdTimeouts is the excess of timeouts from which a crowd draws head starts. It is also the count that a crowd
+	// reports to the server.
 	CrowdTimeouts = 8
-	// MaxSpread limits for how long later callers can overtake a waiter.
+	// MaxSpread is the largest mean head start. It limits for how long later callers can overtake a waiter.
 	MaxSpread   = 5 * time.Second
 	maxMultiple = 11.1
 )

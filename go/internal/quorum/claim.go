@@ -11,13 +11,14 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-// claim is what one token has at the servers: the votes of a round, which become a lease or are undone.
+// claim is what one lock token has at the servers of a quorum: the votes of a round, which become a lease or are
+// undone.
 //
 // Requests take different connections, and could overtake each other. So a claim has one request at a time at each
 // server, and its release leaves a tombstone if an earlier request for the key went unanswered.
 type claim struct {
 	*Quorum
-	// values has those of the acquisition's context, and never ends.
+	// values is a context with the values of the acquisition's context. It never ends.
 	values context.Context
 
 	mu sync.Mutex
@@ -25,24 +26,25 @@ type claim struct {
 	terms        wire.Checked
 	serverStates []serverState
 	placement    vote.Placement
-	// byRunID has the server through whose address each process has first answered.
+	// byRunID maps the run ID of each server process to the index of the address at which it first answered.
 	byRunID map[string]int
 	// expiry is until when a majority has the key, by the lease clock.
 	expiry time.Duration
-	// longestTTL is the longest that a server was asked for.
+	// longestTTL is the longest TTL that was requested from any server.
 	longestTTL time.Duration
 	isHeld     bool
-	// check is nil unless one is planned or under way.
+	// check is the timer of the next check, a renewal that extends nothing and starts repairs. It is nil unless a check
+	// is planned or under way.
 	check      *time.Timer
 	checkPause time.Duration
-	// ending is nil before the release or the undo.
+	// ending is the state of the release or the undo, and nil before either.
 	ending *ending
 }
 
 // serverState is the state of a claim at one server.
 type serverState struct {
 	isBusy bool
-	// waiting sends the requests that follow the one under way.
+	// waiting has a function for each request that waits behind the one under way, which sends that request.
 	waiting []func()
 	// isAsked says that a request for the key is waiting or under way.
 	isAsked bool
@@ -63,7 +65,8 @@ func (q *Quorum) newClaim(ctx context.Context, terms wire.Checked) *claim {
 	}
 }
 
-// askForVotes sends one reply for each server.
+// askForVotes asks the servers for the key. It puts one reply for each server into replies, even for a server that it
+// skips.
 func (c *claim) askForVotes(limit time.Duration, replies chan<- *reply) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -88,7 +91,7 @@ func (c *claim) askForVotes(limit time.Duration, replies chan<- *reply) {
 	}
 }
 
-// confirm raises a server's counter, if the server has the key.
+// confirm asks a server that has the key to raise its last fencing token to this one, and puts the answer into replies.
 func (c *claim) confirm(server int, fencingToken int64, limit time.Duration, replies chan<- *reply) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

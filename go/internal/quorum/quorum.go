@@ -28,13 +28,13 @@ type Quorum struct {
 	needed  int
 	answers atomic.Uint64
 
-	// releases are the first requests of releases and undos at servers that work.
+	// releases tracks the first requests of releases and undos at reachable servers, so that Close can wait for them.
 	releases             task.Group
 	closing, closed      context.Context
 	beginClose, endClose context.CancelFunc
 }
 
-// New connects to nothing before the first request.
+// New returns a quorum of these servers. It connects to nothing before the first request.
 func New(configs []ServerConfig) *Quorum {
 	q := &Quorum{needed: vote.Needed(len(configs))}
 	q.closing, q.beginClose = context.WithCancel(context.Background())
@@ -48,7 +48,8 @@ func New(configs []ServerConfig) *Quorum {
 	return q
 }
 
-// NewSession is for a lock that no client takes with a longer TTL than maxTTL.
+// NewSession returns the session for one acquisition and its lease. maxTTL is the longest TTL with which any client
+// takes the lock.
 func (q *Quorum) NewSession(maxTTL time.Duration) transport.Session {
 	return &session{Quorum: q, maxTTL: maxTTL}
 }
@@ -59,7 +60,7 @@ func (q *Quorum) Answers() uint64 { return q.answers.Load() }
 // WasReached reports whether any server has ever answered.
 func (q *Quorum) WasReached() bool { return slices.ContainsFunc(q.servers, (*server).WasReached) }
 
-// Backlog is that of the slowest server in the fastest majority.
+// Backlog returns the backlog of the slowest server in the fastest majority.
 func (q *Quorum) Backlog(key string) transport.Backlog {
 	var backlogs []transport.Backlog
 	for _, s := range q.servers {
@@ -74,7 +75,8 @@ func (q *Quorum) Backlog(key string) transport.Backlog {
 	return backlogs[q.needed-1]
 }
 
-// MeasureBacklog probes all servers, and returns the end of one of the probes.
+// MeasureBacklog probes all servers where a probe is due. It returns a channel that closes when one particular probe
+// ends, or nil if there is none.
 func (q *Quorum) MeasureBacklog(key string) (ended <-chan struct{}) {
 	for _, s := range q.servers {
 		ended = cmp.Or(s.MeasureBacklog(key), ended)
@@ -85,7 +87,7 @@ func (q *Quorum) MeasureBacklog(key string) (ended <-chan struct{}) {
 // EndAttempts fails all attempts from now on with [transport.ErrLeft]. Renewals and releases go on.
 func (q *Quorum) EndAttempts() { q.beginClose() }
 
-// Close gives the releases at a minority a moment, and disconnects.
+// Close waits briefly for the releases that slower servers have not answered yet, and disconnects.
 func (q *Quorum) Close() {
 	released := make(chan struct{})
 	go func() {

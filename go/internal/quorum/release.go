@@ -14,16 +14,18 @@ import (
 type ending struct {
 	request wire.Release
 	began   time.Duration
-	// firstReplies gives the caller its result.
+	// firstReplies counts each server's first reply, and gives the caller its result.
 	firstReplies tally
-	// byRunID has the server through whose address each process has first confirmed the release.
+	// byRunID maps the run ID of each server process to the index of the address at which it first confirmed the
+	// release.
 	byRunID map[string]int
-	// freed is closed once the number of cleared servers is a majority.
+	// cleared counts the servers that need no further release. freed is closed once they are a majority.
 	cleared int
 	freed   chan struct{}
 }
 
-// release calls done once. If the claim has ended before, it only waits until a majority is free of the key.
+// release releases the claim at all servers, and calls done once. If the claim has ended before, it only waits until a
+// majority is free of the key.
 func (c *claim) release(request wire.Release, done callback) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -84,7 +86,7 @@ func (c *claim) end(request wire.Release, done callback) {
 	}
 }
 
-// clear removes the key from one server, and passes on the first reply.
+// clear removes the key from one server, and retries in the background after a failure. done gets the first reply.
 func (c *claim) clear(server int, pause time.Duration, done func(reply)) {
 	if !c.serverStates[server].mayExist {
 		c.recordCleared()

@@ -12,7 +12,8 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-// renew calls done, with c.mu, as soon as no further answer can change the result.
+// renew extends the key at all servers, and repairs missing keys once a majority has confirmed. It calls done, with
+// c.mu held, as soon as no further answer can change the result.
 func (c *claim) renew(ttl, limit time.Duration, done callback) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -48,7 +49,8 @@ func (c *claim) renew(ttl, limit time.Duration, done callback) {
 
 // The methods below need c.mu.
 
-// repair sets a key that ends with the others. With a whole TTL, repairs could prolong an abandoned lease by that much.
+// repair sets the missing key at one server, to expire with the keys at the others. With a whole TTL, repairs could
+// prolong an abandoned lease by that much.
 func (c *claim) repair(server int, limit time.Duration) {
 	left := c.expiry - now()
 	if left <= 0 || c.placement.HasKey(server) || c.serverStates[server].isAsked {
@@ -70,10 +72,10 @@ func (c *claim) planCheck() {
 		return
 	}
 	c.checkPause = max(min(2*c.checkPause, c.terms.TTL/12), firstCheckPause)
-	// A renewal may have to wait for the check, at each server.
+	// Use a renewal's time limit, since at each server a renewal may have to wait for this check.
 	limit := transport.RequestLimit(c.terms.TTL)
 	c.check = time.AfterFunc(c.checkPause, func() {
-		// The holder learns of a loss by its own renewal.
+		// Ignore the result: the holder learns of a loss by its own renewal.
 		c.renew(checkTTL, limit, func(transport.Result, error) { c.check = nil })
 	})
 }
@@ -89,6 +91,7 @@ func (c *claim) needsCheck() bool {
 
 const (
 	checkTTL = time.Millisecond
-	// firstCheckPause lets a rival undo its vote. Most locks are released by then, and need no repair.
+	// firstCheckPause is the delay before a lease's first check, which gives a rival time to undo its vote. Most locks
+	// are released by then, and need no repair.
 	firstCheckPause = 25 * time.Millisecond
 )

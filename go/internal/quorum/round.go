@@ -13,7 +13,8 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-// round asks all servers for the key at once. It has a token of its own, or its undo could delete a key of the next round.
+// round asks all servers for the key at once. It has a lock token of its own, or its undo could delete a key of the
+// next round.
 type round struct {
 	*session
 	attempt *vote.Attempt
@@ -57,17 +58,20 @@ func (r *round) settle(ctx context.Context) bool {
 			continue
 		}
 		if r.closedRefusals() > 0 && r.possibleVotes() < r.needed {
-			// Further refusals would not make the lock busy.
+			// Too many servers are closed or have failed for a majority to vote, so further refusals would not make the
+			// lock busy.
 			return true
 		}
-		// A confirmation, or another round, would take about as long as this round has.
+		// Wait for a further vote for as long as this round has taken, since a confirmation or another round would take
+		// about that long.
 		if graceEnd == nil && r.attempt.IsInGrace() {
 			graceEnd = time.After(now() - r.sent)
 		}
 		if !r.isSplit() || r.awaitsMajority() {
 			splitEnd = nil
 		} else if splitEnd == nil {
-			// Behind a key that stays, the waits grow until a slow server can decide. Behind a rival, they shrink.
+			// Limit the wait for the missing votes. Behind a key that stays, the waits grow until a slow server can
+			// decide. Behind a rival's attempt, they shrink.
 			splitEnd = time.After(max(now()-r.sent, minGrace, r.rivalsAge()/2))
 		}
 		select {
@@ -123,7 +127,8 @@ func (r *round) closedRefusals() (count int) {
 
 func (r *round) confirm(server int) {
 	if first := r.votes[server]; first != nil && first.err != nil {
-		// The other servers' keys would block the lock for a second time limit.
+		// Do not ask a server whose vote has failed. While we waited, our keys at the other servers would block the
+		// lock for a second time limit.
 		r.attempt.Confirmed(server, vote.Unknown, 0)
 		return
 	}
@@ -178,7 +183,7 @@ func (r *round) isSplit() bool {
 	return true
 }
 
-// rivalsAge is for how long all values that refuse this round have been seen.
+// rivalsAge returns for how long the newest of the values that refuse this round has been seen at its server.
 func (r *round) rivalsAge() time.Duration {
 	age := time.Duration(math.MaxInt64)
 	for _, refusal := range r.refusals {
@@ -187,7 +192,7 @@ func (r *round) rivalsAge() time.Duration {
 	return age
 }
 
-// undecided says why each server has given no vote.
+// undecided returns the error for a round without a majority, which says why each server has given no vote.
 func (r *round) undecided() error {
 	for _, refusal := range r.refusals {
 		refusal.err = closure(refusal.Ballot, r.maxTTL)
@@ -202,10 +207,11 @@ func (r *round) undecided() error {
 	return r.noMajority(r.failures)
 }
 
-// refused is the result of a round that other keys have kept from a majority.
+// refused returns the result of a round that got no majority because servers have another value at the key.
 func (r *round) refused() (transport.Result, error) {
 	r.answers.Add(1)
-	// The key that ends first, so that data at a minority does not make the lock's key bad input.
+	// Report the key that expires first, so that data at a minority of the servers does not make the call fail as bad
+	// input.
 	first := slices.MinFunc(r.refusals, func(one, other reply) int { return cmp.Compare(millisLeft(one), millisLeft(other)) })
 	isData := first.Kind == wire.WrongType || first.MillisLeft < 0 && wire.LooksLikeData(first.Holder)
 	// A closed server sets the key for a rival too, although that rival cannot get the lock.
@@ -222,5 +228,6 @@ func millisLeft(refusal reply) int64 {
 	return refusal.MillisLeft
 }
 
-// minGrace is within which the votes of healthy servers in one data centre arrive.
+// minGrace is the shortest wait for missing votes. The votes of healthy servers in one data centre arrive within this
+// time.
 const minGrace = 2 * time.Millisecond

@@ -20,11 +20,12 @@ type server struct {
 	database  int
 	isDurable bool
 
-	// clockOffset is by how many microseconds its clock leads the lease clock. It is zero before the first vote.
+	// clockOffset is by how many microseconds the server's clock is ahead of the lease clock. It is zero before the first
+	// vote.
 	clockOffset atomic.Int64
 	// outage is why the last request got no answer, and nil after an answer.
 	outage atomic.Pointer[error]
-	// These are times of the lease clock.
+	// When a request last failed, and when the next probe and the next warning are allowed, all by the lease clock.
 	lastFailure, nextProbe, nextWarning atomic.Int64
 	// failedReleases counts the releases and undos that are being repeated.
 	failedReleases atomic.Int64
@@ -40,7 +41,7 @@ type reply struct {
 	err error
 }
 
-// state is what the reply counts as.
+// state returns what the reply counts as in a vote, which is [vote.Unknown] if it has an error.
 func (r reply) state() vote.State {
 	if r.err != nil {
 		return vote.Unknown
@@ -67,7 +68,7 @@ func (c *claim) read(index int, result transport.Result, err error) reply {
 		r = c.countOnce(r, result.RunID)
 	}
 	if r.err != nil && c.closed.Err() == nil && isDue(&s.nextWarning, warningInterval) {
-		// A handler may block, and this goroutine delivers other answers too.
+		// Log from a new goroutine: a log handler may block, and this goroutine delivers other answers too.
 		go s.Logger.Warn("tenure: a server of the quorum gives no vote", "server", s.address, "error", r.err)
 	}
 	return r
@@ -113,7 +114,7 @@ func judge(answer wire.Answer, maxTTL time.Duration) (vote.State, error) {
 	}
 }
 
-// closure says why a server's marker forbids its vote.
+// closure returns why a server's marker forbids it to vote, or nil if the server is eligible.
 func closure(ballot *wire.Ballot, maxTTL time.Duration) error {
 	const closed = "%s; it will grant locks in %.1f s, or at once after %s, if nobody holds a lock that it may have forgotten"
 	switch ballot.Marker {
@@ -134,7 +135,8 @@ func closure(ballot *wire.Ballot, maxTTL time.Duration) error {
 	}
 }
 
-// whySkipped says why an attempt does not ask this server. So a dead minority costs neither a dial nor an undo for each call.
+// whySkipped returns why an attempt should not ask this server, or nil if it should. So a dead minority costs neither a
+// dial nor an undo for each call.
 func (q *Quorum) whySkipped(s *server) error {
 	if s.failedReleases.Load() >= maxFailedReleases {
 		return fmt.Errorf("it has yet to answer %d releases", maxFailedReleases)
@@ -158,14 +160,16 @@ func (q *Quorum) whySkipped(s *server) error {
 
 func (s *server) works() bool { return s.outage.Load() == nil }
 
-// isDue reports true to one caller in each interval.
+// isDue limits a rate: it reports true to at most one caller in each interval. next has the earliest time for the next
+// one.
 func isDue(next *atomic.Int64, interval time.Duration) bool {
 	at := now()
 	due := next.Load()
 	return int64(at) >= due && next.CompareAndSwap(due, int64(at+interval))
 }
 
-// noMajority names each server that has failed. The error is permanent if no majority can form without an operator.
+// noMajority returns an error that names each server that has failed. The error is permanent if no majority can form
+// without an operator.
 func (q *Quorum) noMajority(failures []reply) error {
 	var text strings.Builder
 	fmt.Fprintf(&text, "fewer than %d of the %d servers agree", q.needed, len(q.servers))
@@ -189,7 +193,7 @@ func (q *Quorum) noMajority(failures []reply) error {
 	}
 }
 
-// permanent ends a wait; see [wire.IsPermanent].
+// permanent is an error that retrying cannot fix, so it ends a wait; see [wire.IsPermanent].
 type permanent struct{ text string }
 
 func (p permanent) Error() string   { return p.text }
@@ -198,9 +202,11 @@ func (permanent) IsPermanent() bool { return true }
 const (
 	// initMaxTTL is the default of `tenure init --max-ttl`. That command skips a server that already grants such locks.
 	initMaxTTL = 30 * time.Second
-	// probeInterval is how soon a busy client notices that a server is back.
+	// probeInterval is how often an attempt asks a failed server anyway, and so how soon a busy client notices that it
+	// is back.
 	probeInterval   = 100 * time.Millisecond
 	warningInterval = time.Minute
-	// maxFailedReleases bounds the memory that a silent server takes.
+	// maxFailedReleases is the number of unanswered releases at which attempts skip a server. It bounds the memory that
+	// a silent server takes.
 	maxFailedReleases = 4096
 )

@@ -14,11 +14,11 @@ import (
 type session struct {
 	*Quorum
 	maxTTL time.Duration
-	// claim is that of the latest round.
+	// claim is the claim of the latest round, or nil before the first attempt.
 	claim *claim
 	// largestSeen is the largest fencing token that a server has reported.
 	largestSeen int64
-	// rivals has the value for which each server has last refused.
+	// rivals has, for each server, the value at the key that last refused an attempt, and since when it has been seen.
 	rivals map[int]rival
 }
 
@@ -41,15 +41,16 @@ func (s *session) Do(ctx context.Context, request wire.Request, limit time.Durat
 	}
 }
 
-// Release follows an attempt.
+// Release releases or undoes the claim of the latest attempt, which must exist. It calls done once.
 func (s *session) Release(_ context.Context, request wire.Release, done callback) {
 	s.claim.release(request, done)
 }
 
-// acquire repeats a split vote, or simultaneous tries at a free lock could all hear that it is busy.
+// acquire runs rounds of votes until one is decisive. It repeats a split vote after a random pause, or simultaneous
+// tries at a free lock could all hear that it is busy.
 func (s *session) acquire(ctx context.Context, request wire.Acquire, limit time.Duration) (transport.Result, error) {
 	if s.claim != nil {
-		// The caller has rejected a grant that came too late.
+		// Undo the previous claim, which is still held if the caller has rejected a grant that came too late.
 		s.claim.undo()
 	}
 	began := now()
@@ -87,10 +88,11 @@ func (s *session) acquire(ctx context.Context, request wire.Acquire, limit time.
 	}
 }
 
-// minRounds lets the random pauses part far rivals, of whose rounds only a few fit into the time limit.
+// minRounds is how many split votes are tried even beyond the time limit. Distant rivals fit only a few rounds into
+// that limit, too few for the random pauses to separate them.
 const minRounds = 8
 
-// callback must not block.
+// callback receives the result of a renewal or a release. It must not block.
 type callback = func(transport.Result, error)
 
 func await(start func(callback)) (result transport.Result, err error) {

@@ -13,7 +13,7 @@ type tally struct {
 	ifOurs, ifGone wire.Kind
 	taken          *wire.Answer
 	failures       []reply
-	// done is nil once it was called.
+	// done receives the result once that is decided. It is nil after that call.
 	done callback
 }
 
@@ -21,7 +21,7 @@ func (q *Quorum) newTally(ifOurs, ifGone wire.Kind, done callback) tally {
 	return tally{Quorum: q, majority: vote.Majority{Servers: len(q.servers)}, ifOurs: ifOurs, ifGone: ifGone, done: done}
 }
 
-// add returns the verdict so far.
+// add counts one reply, calls done if the result is now decided, and returns the verdict so far.
 func (t *tally) add(r reply) vote.State {
 	t.majority.Add(r.state())
 	switch r.state() {

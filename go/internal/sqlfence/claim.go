@@ -9,7 +9,7 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-// Dialect has the values of the public type with this name.
+// Dialect is a kind of SQL database. It has the same values as tenure.Dialect.
 type Dialect int
 
 // The supported databases.
@@ -19,7 +19,8 @@ const (
 	SQLite
 )
 
-// ClaimInTransaction needs fewer statements than [ClaimByQuery], since tx is known to be a transaction.
+// ClaimInTransaction stores each grant in its lock's row, unless that row has a later holder. It needs fewer statements
+// than [ClaimByQuery], since tx is known to be a transaction.
 func ClaimInTransaction(ctx context.Context, tx Transaction, dialect Dialect, grants []wire.GrantID) error {
 	standard, isStandard := tx.(standardTransaction)
 	switch {
@@ -41,7 +42,7 @@ func ClaimInTransaction(ctx context.Context, tx Transaction, dialect Dialect, gr
 	return forEach(grants, func(g wire.GrantID) error { return claimInMySQL(ctx, standard, g) })
 }
 
-// forEach stops at the first error.
+// forEach calls step for each grant, and stops at the first error.
 func forEach(grants []wire.GrantID, step func(wire.GrantID) error) error {
 	for _, grant := range grants {
 		if err := step(grant); err != nil {
@@ -57,7 +58,7 @@ func upsert(ctx context.Context, tx Transaction, statement string, grant wire.Gr
 		return err
 	}
 	later := LaterHolder{Grant: grant}
-	// Without the token, the refusal is still true.
+	// Ignore an error: the refusal is true even without the later holder's fencing token.
 	_ = tx.queryRow(ctx, grant.ReadFence()).Scan(&later.token)
 	return later
 }

@@ -1,7 +1,7 @@
 package sqlfence
 
-// The meaning of an error during a fence. crates/tenure/src/guarded/sql_errors.rs has the same rules.
-// Servers translate their messages, and SQLite has no codes for these errors. So either counts.
+// The meaning of an error during a fence. crates/tenure/src/guarded/sql_errors.rs has the same rules. Servers translate
+// their messages, and SQLite has no codes for these errors. So an error is recognized by either its code or its text.
 
 import (
 	"database/sql"
@@ -23,8 +23,8 @@ type LaterHolder struct {
 
 func (LaterHolder) Error() string { return "tenure_fences has a later holder" }
 
-// WrongClock is nil unless the row is from the future. A fencing token is about the time of its grant, so
-// such a row refuses every holder until that time, and a retry would not help.
+// WrongClock returns an error if the row's fencing token is far in the future, and otherwise nil. A fencing token is
+// about the time of its grant, so such a row refuses every holder until that time, and a retry would not help.
 func (l LaterHolder) WrongClock() error {
 	ahead := time.UnixMicro(l.token).Sub(time.UnixMicro(max(time.Now().UnixMicro(), l.Grant.FencingToken)))
 	if ahead < maxClockDifference {
@@ -50,7 +50,7 @@ const (
 var errOldSnapshot = errors.New("the transaction's snapshot is older than the previous holder's commit; retry " +
 	"the transaction; to avoid this, fence it once for all its locks before its first read, or use READ COMMITTED")
 
-// AdviceFor is empty unless the error will recur until the user changes something.
+// AdviceFor returns what the user must change to avoid this error, or "" if it knows of nothing.
 func AdviceFor(err error, createTable string) string {
 	namesTable := says(err, "tenure_fences")
 	switch {
@@ -87,7 +87,8 @@ func says(err error, phrases ...string) bool {
 	return slices.ContainsFunc(phrases, func(phrase string) bool { return strings.Contains(err.Error(), phrase) })
 }
 
-// hasCode asks the drivers of PostgreSQL for their code. That of MySQL prints its number.
+// hasCode reports whether the error has one of these codes. The drivers of PostgreSQL have a method for the code, and
+// MySQL's driver prints it in the error text.
 func hasCode(err error, codes ...string) bool {
 	var coded interface{ SQLState() string }
 	if errors.As(err, &coded) {
@@ -102,5 +103,6 @@ func hasCode(err error, codes ...string) bool {
 
 const queryLine = "tenure.Query(func(s string) (tenure.Rows, error) { return tx.QueryContext(ctx, s) })"
 
-// maxClockDifference is more than working clocks differ.
+// maxClockDifference is how far a row's fencing token must be ahead to show a wrong clock. Working clocks differ by
+// less.
 const maxClockDifference = 10 * time.Minute

@@ -1,8 +1,8 @@
 package sqlfence
 
-// A fence through the user's function, which may use a pool, return no rows or swallow errors. So it
-// succeeds only on a random number that the last statement computes, and only if the earlier ones have run
-// in the same transaction.
+// Fencing through the user's Query function, which may wrongly use a pool, return no rows or swallow errors. So a fence
+// succeeds only if the last statement returns the expected random nonce, and only if the earlier statements have run in
+// the same transaction.
 
 import (
 	"errors"
@@ -44,7 +44,8 @@ func ClaimByQuery(query Query, dialect Dialect, grants []wire.GrantID) error {
 }
 
 func (f queryFence) claimInPostgreSQL(grants []wire.GrantID) error {
-	// The stamp is read before the write, since some libraries commit after each write, and only then.
+	// Read the stamp that identifies the transaction before the write, since some libraries commit after each write,
+	// and only then.
 	first := grants[0]
 	stamp := wire.StartStamp
 	seen, err := f.number(first, first.ReadStamp(f.nonce, stamp))
@@ -70,7 +71,8 @@ func (f queryFence) claimInSQLite(grants []wire.GrantID) error {
 	if err := f.mustFail(wire.FailsInSQLite); err != nil {
 		return err
 	}
-	// The savepoint does not outlast a transaction for each statement.
+	// If each statement runs in a transaction of its own, the savepoint is gone by the next statement, and releasing it
+	// fails.
 	if err := f.exec(wire.Savepoint); err != nil {
 		return err
 	}
@@ -121,7 +123,8 @@ func (f queryFence) probeInMySQL(grant wire.GrantID) (condition string, _ error)
 	return "", f.useSavepoint(wire.RollBackProbe)
 }
 
-// mustFail proves that a transaction is open, and that the function passes errors on.
+// mustFail runs a statement that fails only inside a transaction. Its failure proves that a transaction is open, and
+// that the user's function passes errors on.
 func (f queryFence) mustFail(statement string) error {
 	err := f.exec(statement)
 	if err == nil {
@@ -155,7 +158,7 @@ func (f queryFence) judge(grant wire.GrantID, statement string) error {
 	}
 }
 
-// number returns what a SELECT has added to the nonce, unless the row has a later holder.
+// number runs a SELECT, and returns its value less the nonce. It returns [LaterHolder] if the row has a later holder.
 func (f queryFence) number(grant wire.GrantID, statement string) (int64, error) {
 	value, err := f.run(statement)
 	switch {
@@ -198,7 +201,7 @@ func (f queryFence) run(statement string) (value int64, _ error) {
 }
 
 const (
-	// minNonce is far above any count of rows.
+	// minNonce is the smallest nonce. It is far above any count of rows, so that no such count can pass for an answer.
 	minNonce = 1 << 48
 	maxTurn  = 1 << 40
 )

@@ -24,7 +24,7 @@ type Transaction interface {
 // scanner is a *sql.Row or a pgx.Row.
 type scanner interface{ Scan(...any) error }
 
-// AsTransaction refuses a pool, a connection and any unknown type.
+// AsTransaction wraps the user's transaction as a [Transaction]. It refuses a pool, a connection and any unknown type.
 func AsTransaction(given any) (Transaction, error) {
 	inner := given
 	if pool := gormPool(given); pool != nil {
@@ -87,7 +87,7 @@ type sqlTx interface {
 
 type standardTransaction struct {
 	sqlTx
-	// rollback is that of the user's own type, which may stand for a savepoint.
+	// rollback is the Rollback method of the user's own transaction type, which may roll back only to a savepoint.
 	rollback func() error
 }
 
@@ -153,7 +153,7 @@ func hasPgxArguments(method reflect.Type) bool {
 		method.In(1) == reflect.TypeFor[string]() && method.In(2) == reflect.TypeFor[[]any]()
 }
 
-// noRow stands for the row of a wrapper that has only Exec.
+// noRow is an empty query result, for a wrapper that has Exec but no usable QueryRow.
 type noRow struct{}
 
 func (noRow) Scan(...any) error { return sql.ErrNoRows }
@@ -165,7 +165,7 @@ func (tx pgxTransaction) RollBack(ctx context.Context) {
 	_ = tx.Rollback(ctx)
 }
 
-// isNil also finds a nil pointer inside the interface.
+// isNil reports whether given is nil, or holds a nil pointer or function.
 func isNil(given any) bool {
 	value := reflect.ValueOf(given)
 	return !value.IsValid() || (value.Kind() == reflect.Pointer || value.Kind() == reflect.Func) && value.IsNil()

@@ -10,7 +10,7 @@ type Group struct {
 	members sync.WaitGroup
 }
 
-// Enter reports false if the group is shut. Otherwise the caller must leave.
+// Enter adds the caller to the group, and reports false if the group is shut. After true, the caller must call Leave.
 func (g *Group) Enter() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -21,7 +21,7 @@ func (g *Group) Enter() bool {
 	return true
 }
 
-// Leave follows Enter.
+// Leave removes a member that Enter has added.
 func (g *Group) Leave() { g.members.Done() }
 
 // Start runs a task in the background. It reports false if the group is shut.
@@ -36,7 +36,7 @@ func (g *Group) Start(task func()) bool {
 	return true
 }
 
-// ShutAndWait returns when all members have left.
+// ShutAndWait admits no further members, and returns when all have left.
 func (g *Group) ShutAndWait() {
 	g.mu.Lock()
 	g.isShut = true

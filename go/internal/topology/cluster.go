@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// clusterRules decide whom to ask for a cluster's map, and whom to believe.
+// clusterRules decide which nodes to ask for a cluster's slot map, and which to believe.
 //
 // A node that is cut off keeps its old map, and a former primary takes writes until it notices. So a
 // round asks three nodes. If they disagree, it asks more, and each for its epoch.
@@ -22,12 +22,14 @@ type clusterRules struct {
 	lastContact time.Time
 	// lastFailure says why the last round found no map.
 	lastFailure Failure
-	// unexplainedFailure is when a request failed without a new map to explain it. A failover may be
-	// under way.
+	// unexplainedFailure is when a request last failed without a new slot map to explain it, or zero. While it is set,
+	// a failover may be under way.
 	unexplainedFailure time.Time
-	// hasLateDissent says that a node has given another map after its round had ended.
+	// hasLateDissent says that a node has given a different slot map after its round had ended, which calls for a new
+	// round.
 	hasLateDissent bool
-	// isStandingHidden says that CLUSTER INFO is refused. Asking again would only fill the ACL LOG.
+	// isStandingHidden says that a node has not shown its epoch, as when CLUSTER INFO is refused. Asking again would
+	// only fill the ACL LOG.
 	isStandingHidden bool
 	round            *clusterRound
 }
@@ -133,8 +135,8 @@ func (c *clusterRules) advance(now time.Time, s *sources) (Report, bool) {
 	return verdict, true
 }
 
-// requiredProof applies to each node: even a new map may name a stranger's address, until the cluster
-// has noticed the death.
+// requiredProof demands one of the cluster's node ids from every server. Even a new slot map may name an address that
+// has gone to another cluster, until this cluster has noticed its node's death.
 func (c *clusterRules) requiredProof(string, *sources) Proof {
 	return Proof{NodeIDs: slices.Sorted(maps.Keys(c.ids))}
 }
@@ -152,7 +154,7 @@ func (c *clusterRules) ownVotes(s *sources) []*nodeVote {
 	return filter(c.round.votes, func(vote *nodeVote) bool { return !c.isOfStranger(vote) })
 }
 
-// rivalVotes returns those of the other cluster that answers at most seeds.
+// rivalVotes returns the votes of the foreign cluster that answers at the largest number of seeds.
 func (c *clusterRules) rivalVotes(s *sources) []*nodeVote {
 	return clusterAtMostSeeds(filter(c.round.votes, c.isOfStranger), s)
 }
@@ -229,23 +231,24 @@ func (c *clusterRules) failureOfRound() Failure {
 	return mostTelling(failures)
 }
 
-// OfAnotherCluster is the error for a node whose address has gone to a stranger.
+// OfAnotherCluster returns the error for a node whose address now belongs to another cluster.
 func OfAnotherCluster(address string) error {
 	return fmt.Errorf("%s now belongs to another cluster; try again once the cluster has replaced the node "+
 		"that had this address", address)
 }
 
 const (
-	// clusterInterval lies between the rounds that nothing asks for. A rolling replacement takes longer
-	// for each node.
+	// clusterInterval is the time between routine refreshes of the slot map. A rolling replacement takes longer for
+	// each node.
 	clusterInterval = 10 * time.Second
-	// refusedInterval replaces it after a refusal, such as a missing permission.
+	// refusedInterval replaces clusterInterval after a permanent refusal, such as a missing permission.
 	refusedInterval = 10 * time.Minute
-	// retryInterval replaces it until there is a first map, and after a failure. Requests to a primary
+	// retryInterval replaces clusterInterval until there is a first map, and after a failure. Requests to a primary
 	// that hangs fail seconds apart, so the next failure would show the successor too late.
 	retryInterval = time.Second
 	// failoverTime is how long a cluster with the default settings may take to notice a dead primary.
 	failoverTime = 30 * time.Second
-	// giveUpAfter is longer than such a cluster takes to replace nodes that are cut off.
+	// giveUpAfter is how long all known nodes must be silent before the client follows another cluster at a minority of
+	// its seeds. A cluster with the default settings replaces nodes that are cut off sooner.
 	giveUpAfter = time.Minute
 )

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// clusterRound collects the maps of enough nodes.
+// clusterRound is one refresh of the slot map, which collects the maps of enough nodes.
 type clusterRound struct {
 	reason reason
 	began  time.Time
@@ -15,8 +15,8 @@ type clusterRound struct {
 	nextWidening time.Time
 	// isDisputed says that nodes disagree, so the round asks all that it may.
 	isDisputed bool
-	// firstAnswer is zero until a map of this cluster has arrived, and while the round is about to give
-	// the cluster up.
+	// firstAnswer is when the first map of this cluster arrived. It is zero until then, and while the round is about to
+	// give the cluster up.
 	firstAnswer time.Time
 	asked       []string
 	votes       []*nodeVote
@@ -40,14 +40,15 @@ func (r *clusterRound) addStanding(from string, standing Standing) {
 	}
 }
 
-// noteAsked lets the answer to the question of an earlier round count for this one.
+// noteAsked counts a source as asked in this round, even if it is answering the question of an earlier round.
 func (r *clusterRound) noteAsked(source string) {
 	if !slices.Contains(r.asked, source) {
 		r.asked = append(r.asked, source)
 	}
 }
 
-// askMore replaces the nodes that have failed, and adds one whenever the others are slow.
+// askMore asks further nodes: one for each that has failed, one more whenever the others are slow, and all that it may
+// in a dispute.
 func (r *clusterRound) askMore(now time.Time, own []*nodeVote, s *sources) {
 	isWideningDue := !r.nextWidening.IsZero() && !now.Before(r.nextWidening)
 	if isWideningDue {
@@ -78,7 +79,8 @@ func (r *clusterRound) askMore(now time.Time, own []*nodeVote, s *sources) {
 	}
 }
 
-// mayAsk never rules out a seed for the number of questions, since all other nodes may have been replaced.
+// mayAsk reports whether this round may still ask a source. The limit on questions never applies to seeds, since all
+// other nodes may have been replaced.
 func (r *clusterRound) mayAsk(source string, s *sources) bool {
 	if slices.Contains(r.asked, source) || s.isPending(source) {
 		return false
@@ -91,11 +93,13 @@ func (r *clusterRound) end(s *sources) time.Time {
 	if r.firstAnswer.IsZero() {
 		return time.Time{}
 	}
-	// All agreement so far may come from one stranger at a seed, and the nodes that it has named.
+	// Wait for a second seed: all agreement so far may come from one foreign node at a seed, and the nodes that it has
+	// named.
 	lacksSeeds := countSeeds(r.votes, s) < 2 && slices.ContainsFunc(s.awaited(), s.isListed)
 	isAgreed := countNodes(r.votes) >= 2 && !r.isDisputed && !lacksSeeds
 	return r.firstAnswer.Add(waitForOthers(isAgreed, s))
 }
 
-// maxLearnedAsked limits a round. If so many do not answer, the next round asks others.
+// maxLearnedAsked is how many nodes other than seeds one round may ask. If so many do not answer, the next round asks
+// others.
 const maxLearnedAsked = 8

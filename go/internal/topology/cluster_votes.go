@@ -4,18 +4,19 @@ package topology
 
 import "slices"
 
-// nodeVote is the map of one source.
+// nodeVote is the slot map that one node has given in a round.
 type nodeVote struct {
 	source string
 	slots  *SlotMap
-	// faction is the same for the votes of a round that have the same owner for each slot.
+	// faction identifies the votes of a round that agree: those with the same faction have the same owner for each
+	// slot.
 	faction             int
 	standing            Standing
 	wasAskedForStanding bool
 }
 
-// clusterAtMostSeeds returns the votes of the cluster that answers at most of the user's seeds. The
-// other nodes do not count, or a large cluster would win with one reused address.
+// clusterAtMostSeeds returns the votes of the cluster that answers at the largest number of the user's seeds. The other
+// nodes do not count, or a large cluster would win with one reused address.
 func clusterAtMostSeeds(votes []*nodeVote, s *sources) []*nodeVote {
 	if len(votes) == 0 {
 		return nil
@@ -49,15 +50,16 @@ func winningMap(votes []*nodeVote, isPreferred func(*SlotMap) bool) *nodeVote {
 	})
 }
 
-// rank puts the state before the epoch, since a node that is cut off raises its epoch in vain elections.
+// rank orders standings by trustworthiness. A healthy cluster state counts before the epoch, since a node that is cut
+// off raises its epoch in failed elections.
 func (s Standing) rank() rank { return rank{oneIf(s.IsShown), oneIf(s.IsOK), s.Epoch} }
 
 func factionOf(vote *nodeVote, votes []*nodeVote) []*nodeVote {
 	return filter(votes, func(other *nodeVote) bool { return other.faction == vote.faction })
 }
 
-// countNodes counts no node twice, although one may have answered under the user's name for it, and
-// under its own.
+// countNodes returns a lower bound on the distinct nodes among the votes. One node may have answered both under the
+// user's name for it and under its own.
 func countNodes(votes []*nodeVote) int {
 	announced := count(votes, func(vote *nodeVote) bool { return slices.Contains(vote.slots.nodes, vote.source) })
 	return max(announced, len(votes)-announced)

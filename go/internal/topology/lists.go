@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// rank lists the merits of a candidate, with the weightiest first.
+// rank is a candidate's scores, with the most important first. Ranks are compared lexicographically.
 type rank []int64
 
 func oneIf(holds bool) int64 {
@@ -53,7 +53,7 @@ func overlap(a, b []string) bool {
 	return slices.ContainsFunc(a, func(item string) bool { return slices.Contains(b, item) })
 }
 
-// earliest takes the zero time for never.
+// earliest returns the earlier of two times, where the zero time means never.
 func earliest(a, b time.Time) time.Time {
 	if a.IsZero() || !b.IsZero() && b.Before(a) {
 		return b

@@ -1,6 +1,7 @@
 package topology
 
-// What the view asks of its driver, and what the driver reports back. A source is named by its address.
+// What a [View] asks of the driver that does its I/O, and what the driver reports back. A source is a sentinel or a
+// cluster node, named by its address.
 
 import (
 	"slices"
@@ -25,9 +26,9 @@ type Ask struct {
 // Close ends the connection to a source, and drops its unanswered question.
 type Close struct{ Source string }
 
-// Report says where the locks are, or why that is unknown.
+// Report says which servers are the primaries, or why that is unknown.
 type Report struct {
-	// Found has one primary for all slots if it comes from sentinels.
+	// Found is the slot map, or nil. If it comes from sentinels, it has one primary for all slots.
 	Found *SlotMap
 	Err   error
 }
@@ -46,9 +47,11 @@ const (
 	AskSlots
 	// AskStanding is CLUSTER INFO. Its reply is a [Standing].
 	AskStanding
-	// AskPrimary has the reply [Primary]. A new connection always asks for the peers, too.
+	// AskPrimary asks a sentinel for its primary. Its reply is [Primary]. A new connection always asks for the other
+	// sentinels, too.
 	AskPrimary
-	// AskPrimaryAndPeers has the reply [Primary], with the peers.
+	// AskPrimaryAndPeers asks a sentinel for its primary and the other sentinels. Its reply is [Primary], with Peers
+	// set.
 	AskPrimaryAndPeers
 	// AskPeers is SENTINEL SENTINELS. Its reply is [Peers].
 	AskPeers
@@ -75,7 +78,8 @@ type Switched struct{}
 // Hello says that the connection is open.
 type Hello struct{}
 
-// Standing says how far a cluster node's map can be trusted. It is zero if the node does not show that.
+// Standing is a cluster node's state and epoch from CLUSTER INFO, which say how far its map can be trusted. It is zero
+// if the node does not show them.
 type Standing struct {
 	IsShown bool
 	IsOK    bool
@@ -86,9 +90,9 @@ type Standing struct {
 type Primary struct {
 	Opinion
 	Health wire.Health
-	// RunID is empty if the sentinel does not show it.
+	// RunID is the primary's run ID, or empty if the sentinel does not show it.
 	RunID string
-	// Peers is nil if the question was not for them.
+	// Peers has the other sentinels, or is nil if the question did not ask for them.
 	Peers *Peers
 	// IsNewConnection says that another process may have answered than last time.
 	IsNewConnection bool
@@ -116,11 +120,12 @@ type Opinion struct {
 	Address string
 }
 
-// supersedes reports whether a sentinel with the other opinion may just be behind. One that learns of
-// a failover between two commands gives the new primary with the old epoch.
+// supersedes reports whether other differs from o without a newer epoch, so that its sentinel may just be behind. Equal
+// epochs count, since a sentinel that learns of a failover between two commands gives the new primary with the old
+// epoch.
 func (o Opinion) supersedes(other Opinion) bool { return other.Epoch <= o.Epoch && other != o }
 
-// ids returns those that are known, in the order of the list.
+// ids returns the ids of the listed sentinels in their order, and skips unknown ones.
 func (p Peers) ids() []string {
 	var ids []string
 	for _, peer := range p.Listed {
@@ -137,9 +142,9 @@ func (p Peers) lists(address string) bool {
 
 // Proof is what a server must show before the client uses it. The zero value demands nothing.
 type Proof struct {
-	// NodeIDs are those of the cluster. The server's map must have one of them, or hide its ids.
+	// NodeIDs are the known node ids of the cluster. The server's map must have one of them, or hide its ids.
 	NodeIDs []string
-	// RunID is that of the primary which the sentinels know at the address.
+	// RunID is the run ID of the primary that the sentinels know at the address.
 	RunID string
 }
 

@@ -18,14 +18,14 @@ type rules interface {
 	isInRound() bool
 	// deadline is when the round stops waiting for the slower sources, or zero.
 	deadline(s *sources) time.Time
-	// wantsRound reports whether an answer outside of a round calls for another one.
+	// wantsRound reports whether an answer that arrived outside of a round calls for a new round.
 	wantsRound() bool
 
 	handleReply(now time.Time, from string, reply Event, s *sources)
 	handleFailure(from string, failure Failure)
 	handleSwitch(now time.Time, from string, s *sources)
-	// advance asks further sources if the round needs them, and judges the answers so far. An empty
-	// verdict says that the last finding stays.
+	// advance asks further sources if the round needs them, and judges the answers so far. An empty verdict says that
+	// the known primaries stay.
 	advance(now time.Time, s *sources) (verdict Report, hasVerdict bool)
 
 	requiredProof(address string, s *sources) Proof
@@ -37,9 +37,9 @@ type reason int
 const (
 	noReason reason = iota
 	routine
-	// afterFailure: a request has failed or was redirected, so the last finding may be wrong.
+	// afterFailure says that a request has failed or was redirected, so the known primaries may be wrong.
 	afterFailure
-	// confirmation: requests wait, since the client is new or has been idle.
+	// confirmation says that requests wait for the round, since the client is new or has been idle.
 	confirmation
 )
 
@@ -56,7 +56,8 @@ func waitForOthers(isAgreed bool, s *sources) time.Duration {
 	}
 }
 
-// mostTelling prefers a failure that somebody must act on. It is zero if there are none.
+// mostTelling returns the first permanent failure, or else the first failure. It returns the zero value if there are
+// none.
 func mostTelling(failures []Failure) Failure {
 	if len(failures) == 0 {
 		return Failure{}
@@ -64,7 +65,8 @@ func mostTelling(failures []Failure) Failure {
 	return firstBest(failures, func(f Failure) rank { return rank{oneIf(f.IsPermanent)} })
 }
 
-// knownIDs identify a cluster or a group of sentinels wherever it moves, each with its last mention.
+// knownIDs has the ids that identify a cluster or a group of sentinels wherever it moves, each with the time when a
+// source last named it.
 type knownIDs map[string]time.Time
 
 // learn adds the ids that a trusted source has named, and forgets those that none names any longer.
@@ -86,15 +88,16 @@ func areStrangers(ids, others []string) bool {
 }
 
 const (
-	// headStart is the time in which a healthy source nearby answers. After it, the view tries another
-	// way, too.
+	// headStart is how long the view waits for a source before it also tries another source or connection. A healthy
+	// source nearby answers within this time.
 	headStart = 100 * time.Millisecond
-	// grace is how long a round waits for the other sources once enough agree. One may know better.
+	// grace is how long a round waits for the other sources once enough agree, in case one has newer information.
 	grace = 50 * time.Millisecond
 	// agreementTimeout is how long a round waits after its first answer for others to confirm it.
 	agreementTimeout = 400 * time.Millisecond
 	// forgetAfter is how long the view remembers a server that no source names any longer.
 	forgetAfter = 10 * time.Minute
-	// panel is the fewest sources among which a majority can outvote a stale one.
+	// panel is how many cluster nodes a routine round asks at first: the fewest among which a majority can outvote a
+	// stale one.
 	panel = 3
 )

@@ -7,7 +7,7 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-// sentinelRound collects new answers while requests wait.
+// sentinelRound collects fresh answers from the sentinels while requests wait for a confirmed primary.
 type sentinelRound struct {
 	// firstAnswer is when the first answer arrived that the client could follow.
 	firstAnswer time.Time

@@ -8,15 +8,15 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-// sentinelVote has the latest answers from one address.
+// sentinelVote has the latest answers from the sentinel at one address.
 type sentinelVote struct {
 	source string
 	report *Primary
 	peers  Peers
 }
 
-// isInGroupWith takes more than a listed address: sentinels never remove a dead peer, and another group
-// may have reused its address.
+// isInGroupWith reports whether two sentinels belong to one group. It is not enough that one lists the other's address:
+// sentinels never remove a dead peer, and another group may have reused its address.
 func (v sentinelVote) isInGroupWith(other sentinelVote) bool {
 	return v.peers.AreHidden || other.peers.AreHidden ||
 		v.report.Address == other.report.Address ||
@@ -24,13 +24,15 @@ func (v sentinelVote) isInGroupWith(other sentinelVote) bool {
 		v.peers.lists(other.source) && other.peers.lists(v.source)
 }
 
-// isSameSentinel relies on a sentinel listing all of its group but itself.
+// isSameSentinel reports whether two votes come from one sentinel at two addresses. It compares their peers, since a
+// sentinel lists all of its group but itself.
 func (v sentinelVote) isSameSentinel(other sentinelVote) bool {
 	ids := sortedSet(v.peers.ids())
 	return len(ids) > 0 && slices.Equal(ids, sortedSet(other.peers.ids())) && v.report.Opinion == other.report.Opinion
 }
 
-// groupAtMostAddresses returns the votes of the group that answers at most of the listed addresses.
+// groupAtMostAddresses returns the votes of the group that answers at the largest number of the addresses that the user
+// has listed.
 func groupAtMostAddresses(votes []sentinelVote, s *sources) []sentinelVote {
 	if len(votes) == 0 {
 		return nil
@@ -58,7 +60,7 @@ func countListed(votes []sentinelVote, s *sources) int {
 type tally struct {
 	votes   []sentinelVote
 	sources *sources
-	// majority is more than half of the group, with the sentinels that do not answer.
+	// majority is how many sentinels are more than half of the group, including those that do not answer.
 	majority int
 }
 
@@ -68,7 +70,8 @@ func newTally(votes []sentinelVote, s *sources) tally {
 	return t
 }
 
-// countPeers is the length of the longest list. A sentinel that was reset knows fewer than the others.
+// countPeers returns the length of the longest list of peers among the votes. A sentinel that was reset knows fewer
+// than the others.
 func (t tally) countPeers() int {
 	most := 0
 	for _, vote := range t.votes {
@@ -88,7 +91,7 @@ func (t tally) supporters(vote sentinelVote) []sentinelVote {
 	return filter(t.votes, func(other sentinelVote) bool { return other.report.Opinion == vote.report.Opinion })
 }
 
-// health is the best that the sentinels with this opinion say of their primary.
+// health returns the best health that any sentinel which agrees with this vote reports for its primary.
 func (t tally) health(vote sentinelVote) wire.Health {
 	best := wire.Down
 	for _, supporter := range t.supporters(vote) {
@@ -102,8 +105,8 @@ func (t tally) majorityReports(health wire.Health, vote sentinelVote) bool {
 	return t.countSentinels(agreeing) >= t.majority
 }
 
-// winner prefers the highest epoch, and within it the primary that most sentinels name: SENTINEL
-// MONITOR resets the epoch, so only their number tells those that were told from one that was not.
+// winner returns the vote to follow. It prefers the highest epoch, and within it the primary that most sentinels name:
+// SENTINEL MONITOR resets the epoch, so only their number tells the reconfigured sentinels from one that was left out.
 // For the same reason, a higher epoch with a dead primary yields to a majority.
 func (t tally) winner(followed string) sentinelVote {
 	newest := lastBest(t.votes, func(vote sentinelVote) rank {
@@ -126,9 +129,9 @@ func (t tally) winner(followed string) sentinelVote {
 	return newest
 }
 
-// countSentinels counts no sentinel twice, although one may answer both under the user's name for it
-// and at the address that it announces. The documented permissions do not let a client ask a sentinel
-// for its id, so this takes the larger of two sets whose members are certain to differ.
+// countSentinels returns a lower bound on the distinct sentinels among the votes. One may answer both under the user's
+// name for it and at the address that it announces. The documented permissions do not let a client ask a sentinel for
+// its id, so this takes the larger of two sets whose members are certain to differ.
 func (t tally) countSentinels(votes []sentinelVote) int {
 	var announced, aliases []sentinelVote
 	for _, vote := range votes {

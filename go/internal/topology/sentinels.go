@@ -21,7 +21,7 @@ type sentinelRules struct {
 	adopted *adoptedPrimary
 	ids     knownIDs
 	members map[string]*member
-	// round is the one that requests wait for.
+	// round is the round that requests are waiting for, or nil.
 	round *sentinelRound
 }
 
@@ -33,11 +33,11 @@ type adoptedPrimary struct {
 
 // member is what the sentinel at one address has said.
 type member struct {
-	// report is nil if its answer is outdated.
+	// report is the sentinel's latest answer about the primary. It is nil if that answer is outdated.
 	report  *Primary
 	peers   Peers
 	peersAt time.Time
-	// isTrusted says that it belongs to the group of the adopted primary.
+	// isTrusted says that the sentinel belongs to the group of the primary that the client follows.
 	isTrusted bool
 }
 
@@ -63,7 +63,8 @@ func (r *sentinelRules) beginRound(now time.Time, why reason, s *sources) {
 	}
 }
 
-// questionFor includes the peers now and then, and whenever the sentinel's word depends on who it is.
+// questionFor returns what to ask a sentinel. It includes the peers every peersInterval, and whenever the sentinel is
+// not yet trusted or disagrees, since they identify its group.
 func (r *sentinelRules) questionFor(now time.Time, source string) Question {
 	m := r.members[source]
 	if m == nil || !m.isTrusted || now.Sub(m.peersAt) >= peersInterval {
@@ -76,7 +77,8 @@ func (r *sentinelRules) questionFor(now time.Time, source string) Question {
 }
 
 func (r *sentinelRules) handleReply(now time.Time, from string, reply Event, s *sources) {
-	// Trust lasts as long as the connection, even if the sentinel is reset and forgets its peers.
+	// A new connection resets the trust in a sentinel. Until then the trust lasts, even if the sentinel is reset and
+	// forgets its peers.
 	switch reply := reply.(type) {
 	case Hello:
 		delete(r.members, from)
@@ -147,21 +149,21 @@ func (r *sentinelRules) isKnown(peers Peers, runID string) bool {
 	return peers.AreHidden || r.ids.containsAny(peers.ids()) || runID != "" && runID == r.adopted.runID
 }
 
-// isOutdated reports whether a sentinel may have given this answer before the switch that the client
-// has followed. Only those that still name another primary when asked again may lead back to it.
+// isOutdated reports whether a sentinel may have given this answer before the failover that the client has followed.
+// Only sentinels that still name another primary when asked again may lead the client back to it.
 func (r *sentinelRules) isOutdated(opinion Opinion, askedAt time.Time) bool {
 	return r.adopted != nil && r.adopted.supersedes(opinion) && !askedAt.After(r.adopted.since)
 }
 
-// notePeers adds the peers of any sentinel but a stranger to the sources, also those that are down: the
-// sentinel that says so may be the one that is cut off.
+// notePeers adds a sentinel's peers to the sources, unless it belongs to another group. It also adds peers that are
+// reported down, since the reporting sentinel may be the one that is cut off.
 func (r *sentinelRules) notePeers(now time.Time, from string, m *member, s *sources) {
 	isStranger := r.adopted != nil && !m.isTrusted
 	s.state(from).dissents = isStranger
 	if isStranger {
 		return
 	}
-	// The last sentinel of a group is named by nobody.
+	// Record the sentinel itself too, since no other names the last one of a group.
 	s.learn(now, from)
 	if r.adopted != nil {
 		r.learnIDs(now, m.peers)
@@ -204,7 +206,8 @@ func (r *sentinelRules) advance(now time.Time, s *sources) (Report, bool) {
 	return verdict, verdict.Found != nil
 }
 
-// votes returns those of the connected sentinels that are trusted, or of those that are not.
+// votes returns the latest answers of the connected sentinels: the trusted ones if areTrusted is set, and otherwise the
+// rest.
 func (r *sentinelRules) votes(areTrusted bool, s *sources) []sentinelVote {
 	var votes []sentinelVote
 	for _, source := range slices.SortedFunc(maps.Keys(r.members), compareAddresses) {
@@ -216,8 +219,8 @@ func (r *sentinelRules) votes(areTrusted bool, s *sources) []sentinelVote {
 	return votes
 }
 
-// group returns the sentinels whose word counts, and whether they are others than those of the adopted
-// primary.
+// group returns the tally of the sentinels that the client should believe. isNew says that they are not the group of
+// the primary that it follows.
 func (r *sentinelRules) group(s *sources) (group tally, isNew bool) {
 	own := newTally(r.votes(true, s), s)
 	rival := newTally(groupAtMostAddresses(r.votes(false, s), s), s)
@@ -248,7 +251,7 @@ func (r *sentinelRules) isReplaced(own, rival tally, s *sources) bool {
 	return len(own.votes) == 0 || listed > own.countSentinels(own.votes) && isAtKnownAddresses
 }
 
-// choose follows the winner of the latest answers.
+// choose adopts the primary that wins among the latest answers. The report has a slot map only if that primary is new.
 func (r *sentinelRules) choose(now time.Time, s *sources) Report {
 	group, isNew := r.group(s)
 	if len(group.votes) == 0 {
@@ -278,7 +281,7 @@ func (r *sentinelRules) choose(now time.Time, s *sources) Report {
 	if isNew {
 		r.trustOnly(now, group.votes)
 	}
-	// These sentinels may have switched since they answered.
+	// Discard the answers that the winner supersedes, since their sentinels may have switched since.
 	for _, m := range r.members {
 		if m.report != nil && opinion.supersedes(m.report.Opinion) {
 			m.report = nil
@@ -299,8 +302,8 @@ func (r *sentinelRules) trustOnly(now time.Time, votes []sentinelVote) {
 	}
 }
 
-// requiredProof demands the run id of a primary that is down: until a failover, the sentinels name its
-// address even if that has been reused. While they reach their primary, its run id proves nothing,
+// requiredProof demands the known run id from a primary that a majority reports as down: until a failover, the
+// sentinels name its address even if that has been reused. While they reach their primary, its run id proves nothing,
 // since they learn of a restart late.
 func (r *sentinelRules) requiredProof(address string, s *sources) Proof {
 	group := newTally(r.votes(true, s), s)
@@ -316,10 +319,10 @@ func (r *sentinelRules) requiredProof(address string, s *sources) Proof {
 const (
 	// sentinelInterval is how often a client in use asks each sentinel, in case an announcement was lost.
 	sentinelInterval = time.Second
-	// peersInterval is how often it also asks for the other sentinels.
+	// peersInterval is how often a client in use also asks each sentinel for its peers.
 	peersInterval = 5 * time.Second
 	// reconnectPause is the least time between two attempts to connect to a sentinel.
 	reconnectPause = 250 * time.Millisecond
-	// maxLearned is more sentinels than any group has.
+	// maxLearned limits the discovered sentinels that the client remembers. No real group has as many.
 	maxLearned = 16
 )

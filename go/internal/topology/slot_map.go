@@ -10,7 +10,7 @@ import (
 type SlotMap struct {
 	// shards are in the order of their slots. Neighbours with the same primary are joined.
 	shards []shard
-	// nodes and ids are those of all primaries and replicas.
+	// nodes and ids are the addresses and the node ids of all primaries and replicas, each sorted.
 	nodes, ids []string
 }
 
@@ -19,7 +19,7 @@ type shard struct {
 	primary     string
 }
 
-// NewSlotMap takes ranges that have a node each, in any order.
+// NewSlotMap builds the map from slot ranges in any order. Each range must have at least one node.
 func NewSlotMap(ranges []wire.SlotRange) *SlotMap {
 	m := &SlotMap{}
 	ranges = slices.SortedFunc(slices.Values(ranges), func(a, b wire.SlotRange) int { return a.First - b.First })

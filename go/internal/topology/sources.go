@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// sources are the servers that the view can ask: the listed ones, which it never forgets, and those
-// that it has discovered.
+// sources are the sentinels or cluster nodes that the view can ask: those that the user has listed, which it never
+// forgets, and those that it has discovered.
 type sources struct {
 	states  map[string]*sourceState
 	listed  []string
@@ -18,14 +18,14 @@ type sources struct {
 
 type sourceState struct {
 	isConnected bool
-	// isPending says that it has not answered its last question yet.
+	// isPending says that the source has not answered its last question yet.
 	isPending bool
 	askedAt   time.Time
-	// hasFailed is about its last completed question.
+	// hasFailed says that the source's last completed question has failed.
 	hasFailed bool
-	// dissents says that its last answer was not the one that the view follows.
+	// dissents says that the source's last answer was not the one that the view follows.
 	dissents bool
-	// namedAt is when a trusted source last named it.
+	// namedAt and firstNamedAt are when a trusted source last and first named this one.
 	namedAt, firstNamedAt time.Time
 }
 
@@ -42,7 +42,7 @@ func newSources(listed []string) *sources {
 	return s
 }
 
-// state returns a state without effect for a source that is unknown or forgotten.
+// state returns the state of a source. For an unknown or forgotten source, it returns a throwaway value.
 func (s *sources) state(source string) *sourceState {
 	if state := s.states[source]; state != nil {
 		return state
@@ -57,7 +57,7 @@ func (s *sources) isPending(source string) bool   { return s.state(source).isPen
 func (s *sources) hasFailed(source string) bool   { return s.state(source).hasFailed }
 func (s *sources) countLearned() int              { return len(s.states) - len(s.listed) }
 
-// isMostOfListed reports whether so many are more than half of the listed sources.
+// isMostOfListed reports whether number is more than half of the sources that the user has listed.
 func (s *sources) isMostOfListed(number int) bool { return number > len(s.listed)/2 }
 
 func (s *sources) wasAskedWithin(now time.Time, source string, span time.Duration) bool {
@@ -71,13 +71,15 @@ func (s *sources) all() []string { return slices.Collect(maps.Keys(s.states)) }
 func (s *sources) isAnyPending() bool  { return slices.ContainsFunc(s.all(), s.isPending) }
 func (s *sources) haveAllFailed() bool { return every(s.all(), s.hasFailed) }
 
-// awaited returns the sources whose answer is worth waiting for. One that has failed probably hangs.
+// awaited returns the sources whose pending answer is worth waiting for. It leaves out those whose last question has
+// failed, since they probably hang.
 func (s *sources) awaited() []string {
 	return filter(s.all(), func(source string) bool { return s.isPending(source) && !s.hasFailed(source) })
 }
 
-// inOrder returns all sources in the order in which to ask them. Those whose answer has not worked
-// come last. Among equals the one that has waited longest comes first, so that each gets its turn.
+// inOrder returns all sources in the order in which to ask them. Those that have failed or disagreed come last, and
+// connected ones before the rest. Among equals the one that was asked longest ago comes first, so that each gets its
+// turn.
 func (s *sources) inOrder() []string {
 	position := func(source string) int {
 		if i := slices.Index(s.listed, source); i >= 0 {
@@ -97,8 +99,9 @@ func (s *sources) inOrder() []string {
 	})
 }
 
-// youngestFirst puts those sources first that are likeliest to be alive, and to stay. During a rolling
-// replacement, an idle client would otherwise spend its few turns on servers that are gone.
+// youngestFirst returns all sources, with the most recently named healthy ones first, since those are likeliest to be
+// alive and to stay. During a rolling replacement, an idle client would otherwise spend its few requests on servers
+// that are gone.
 func (s *sources) youngestFirst() []string {
 	ordered := s.inOrder()
 	sound := count(ordered, func(source string) bool { return !s.states[source].isSuspect() })
@@ -109,8 +112,8 @@ func (s *sources) youngestFirst() []string {
 	return ordered
 }
 
-// nextToConnect returns the source that an idle client should connect to, so that it outlives those
-// that it asks. It is empty if there is none.
+// nextToConnect returns the source to which an idle client should open a spare connection, in case its connected
+// sources go away. It returns "" if none is needed or available.
 func (s *sources) nextToConnect(now time.Time) string {
 	if count(s.all(), s.isConnected) >= idleConnections {
 		return ""
@@ -145,7 +148,7 @@ func (s *sources) forgetNamedBefore(limit time.Time) {
 	}
 }
 
-// forget leaves the listed sources alone.
+// forget disconnects from a discovered source, and removes it. It leaves the sources that the user has listed alone.
 func (s *sources) forget(source string) {
 	if !s.isListed(source) {
 		s.close(source)
@@ -153,13 +156,13 @@ func (s *sources) forget(source string) {
 	}
 }
 
-// ask does nothing if the source has yet to answer the last question.
+// ask puts a question to a source. It does nothing if the source has yet to answer the last question.
 func (s *sources) ask(now time.Time, source string, question Question) {
 	s.send(now, Ask{Source: source, Question: question})
 }
 
-// askUrgently is ask while requests wait for the answer. A firewall may have forgotten a quiet
-// connection, and the requests would time out before the question does.
+// askUrgently is ask for when requests wait for the answer: if a quiet connection is slow, it also asks over a new one.
+// A firewall may have forgotten that connection, and the requests would time out before the question does.
 func (s *sources) askUrgently(now time.Time, source string, question Question) {
 	ask := Ask{Source: source, Question: question}
 	if !s.wasAskedWithin(now, source, idleAfter) {
@@ -232,8 +235,10 @@ func compareAddresses(a, b string) int {
 }
 
 const (
-	// idleConnections leaves one to spare, so that an idle client can spend its turns on questions.
+	// idleConnections is how many sources an idle client keeps connected. That leaves one to spare, so that it can
+	// spend its few requests on questions.
 	idleConnections = 2
-	// suspectPause keeps an idle client from spending its few requests on a source that has failed.
+	// suspectPause is how long an idle client avoids a source that has failed or disagreed, so as not to waste its few
+	// requests.
 	suspectPause = time.Minute
 )

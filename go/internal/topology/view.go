@@ -7,7 +7,8 @@ package topology
 
 import "time"
 
-// View decides when to ask. Its rules decide whom to ask in a round, and whom to believe.
+// View is a client's knowledge of its primaries. It decides when to refresh that in a round of questions. Its rules
+// decide whom a round asks, and whom to believe.
 //
 // While the client holds, waits or sends requests, a round begins at a fixed interval, and soon after
 // each failure. An idle client begins no rounds. It sends one request in ten seconds, to learn of new
@@ -20,17 +21,18 @@ type View struct {
 	sources *sources
 
 	lastRequest time.Time
-	// lastRound is when the last round ended. It is zero if the next one need not keep its distance.
+	// lastRound is when the last round ended. The zero time lets the next round start at once.
 	lastRound time.Time
 	// wanted says why the next round should begin before its time.
 	wanted reason
-	// holdUntil is how long requests wait at most for the round that confirms latest.
+	// holdUntil is until when, at the latest, requests wait for a round to confirm the known primaries. It is zero if
+	// requests do not wait.
 	holdUntil time.Time
 	latest    *SlotMap
 
-	// nextIdleTurn is zero unless the client is idle.
+	// nextIdleTurn is when an idle client may send its next request. It is zero unless the client is idle.
 	nextIdleTurn time.Time
-	// hasJustConnected says that the last idle turn went to a new connection.
+	// hasJustConnected says that the idle client has spent its last request on opening a connection.
 	hasJustConnected bool
 }
 
@@ -48,10 +50,11 @@ func newView(now time.Time, rules rules, listed []string) *View {
 	return &View{rules: rules, sources: newSources(listed), lastRequest: now, wanted: confirmation}
 }
 
-// Latest returns the primaries that the view follows, or nil before the first finding.
+// Latest returns the primaries that the view follows, or nil until it has found any.
 func (v *View) Latest() *SlotMap { return v.latest }
 
-// NoteRequest reports whether the request has woken the view, which the driver must then advance.
+// NoteRequest records that the client sends a request. It reports whether that has woken an idle view, which the driver
+// must then advance.
 func (v *View) NoteRequest(now time.Time) bool {
 	v.lastRequest = now
 	if !v.hasSlept(now) {
@@ -66,7 +69,7 @@ func (v *View) HoldsRequests() bool { return !v.holdUntil.IsZero() }
 
 // Refresh notes that a request has failed or was redirected.
 func (v *View) Refresh() {
-	// The round that requests wait for is new enough.
+	// If requests already wait for a round, that round is recent enough.
 	if !v.HoldsRequests() {
 		v.wanted = max(v.wanted, afterFailure)
 	}
@@ -106,7 +109,8 @@ func (v *View) Handle(now time.Time, source string, event Event) {
 	}
 }
 
-// Advance does what is due. isInUse says that the client holds a lease or waits for one.
+// Advance does what is due, and returns the actions that the driver must carry out. isInUse says that the client holds
+// a lease or waits for one.
 func (v *View) Advance(now time.Time, isInUse bool) []Action {
 	if v.isIdle() && v.rules.wantsRound() {
 		v.wakeInAftermath(now)
@@ -198,7 +202,8 @@ func (v *View) beginRoundIfDue(now time.Time, isInUse bool) {
 	v.rules.beginRound(now, why, v.sources)
 }
 
-// askWhileIdle spends an idle client's one request. Logging in is a request, so it takes a turn of its own.
+// askWhileIdle sends an idle client's one request per interval, if that is due. Logging in counts as a request, so it
+// takes a turn of its own.
 func (v *View) askWhileIdle(now time.Time) {
 	if !v.isIdle() || now.Before(v.nextIdleTurn) {
 		return
@@ -219,8 +224,8 @@ func (v *View) askWhileIdle(now time.Time) {
 	v.hasJustConnected = toConnect != ""
 }
 
-// judge returns what to tell the client. Requests that wait get the last finding if there is no new
-// one: the primary may well work while its sources do not.
+// judge advances the rules, and returns the report for the client, if there is one. Requests that wait get the known
+// primaries if there is no new result: the primary may well work while its sentinels or peers do not.
 func (v *View) judge(now time.Time) (Report, bool) {
 	if v.rules.isInRound() {
 		v.lastRound = now
@@ -234,8 +239,8 @@ func (v *View) judge(now time.Time) (Report, bool) {
 	switch {
 	case verdict.Found != nil:
 		v.latest = verdict.Found
-		// A slow answer may arrive after the client has become idle. The requests that the news sets off
-		// need no confirmation.
+		// A slow answer may arrive after the client has become idle. End the idleness, so that the requests that the
+		// new primaries set off need not wait for a confirmation.
 		v.nextIdleTurn = time.Time{}
 		v.lastRound = now
 		return verdict, true
@@ -247,12 +252,12 @@ func (v *View) judge(now time.Time) (Report, bool) {
 }
 
 const (
-	// idleInterval is the time in which an idle client sends one request.
+	// idleInterval is the time between two requests of an idle client.
 	idleInterval = 10 * time.Second
-	// idleAfter its last request, a client without a lease or a waiter is idle.
+	// idleAfter is how long after its last request a client without a lease or a waiter becomes idle.
 	idleAfter = time.Second
-	// aftermath is how long after its last request an idle client follows a failover that it hears of.
-	// The new primary may lack its last releases, which the client keeps for as long.
+	// aftermath is how long after its last request an idle client follows a failover that it hears of. The new primary
+	// may lack the client's last releases, which the client keeps for as long in order to resend them.
 	aftermath = time.Minute
 	// minInterval is the least time between two rounds, however many requests fail.
 	minInterval = 100 * time.Millisecond

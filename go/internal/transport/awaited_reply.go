@@ -10,10 +10,10 @@ import (
 	"time"
 )
 
-// awaitedReply is a reply that a primary owes.
+// awaitedReply tracks a reply that a primary owes, so that an overdue reply starts a health check.
 type awaitedReply struct {
 	node *node
-	// conn is nil for the subscription, whose lane does not count.
+	// conn is the connection that awaits the reply. It is nil for the subscription, for which lane has no meaning.
 	conn      *connection
 	lane      laneKind
 	isOpening bool
@@ -25,14 +25,15 @@ type awaitedReply struct {
 	abort func()
 
 	began, due time.Time
-	// These need node.mu.
+	// isOverdue and wasAborted need node.mu.
 	isOverdue, wasAborted bool
 }
 
-// isForRequests reports whether requests were written.
+// isForRequests reports whether the reply is to written requests, and not to a login or a subscription.
 func (a *awaitedReply) isForRequests() bool { return a.conn != nil && !a.isOpening }
 
-// isForRenewals has health checks of its own, so that no lease waits for one with a long time limit.
+// isForRenewals reports whether callers' renewals await the reply. Those have health checks of their own, so that no
+// lease waits for a check with a long time limit.
 func (a *awaitedReply) isForRenewals() bool { return a.lane == renewals && !a.isCheck }
 
 // start has the awaited reply call for a health check once its timeout is over.
@@ -48,7 +49,8 @@ func (a *awaitedReply) start(timeout time.Duration) {
 	}
 }
 
-// stop takes the result of the wait, and returns it, or a timeout in place of the error of an abort.
+// stop unregisters the awaited reply, and records its round-trip time. It returns err, or a timeout if err comes from
+// an abort.
 func (a *awaitedReply) stop(err error) error {
 	n := a.node
 	now := time.Now()
@@ -64,7 +66,8 @@ func (a *awaitedReply) stop(err error) error {
 	return err
 }
 
-// tick finds the overdue replies. A late tick shows that this process was stopped or starved.
+// tick marks the replies that are overdue, and starts health checks for them. A late tick shows that this process was
+// stopped or starved.
 func (n *node) tick() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -92,7 +95,7 @@ func (n *node) checkHealth(isForRenewals bool) {
 		if !isNeeded {
 			return
 		}
-		// The silence may also be that of a failover.
+		// A failover may also be the cause of the silence, so ask for the primaries.
 		n.transport.directory.refresh()
 		fresh := n.newConnection()
 		began := time.Now()
@@ -100,7 +103,7 @@ func (n *node) checkHealth(isForRenewals bool) {
 		err := fresh.open(ctx)
 		cancel()
 		if err != nil && time.Since(began) >= limit {
-			// It may be in the backlog too, so it shows nothing.
+			// The new connection may be stuck in the server's backlog too, so its timeout proves nothing.
 			fresh.close()
 			continue
 		}
@@ -111,7 +114,7 @@ func (n *node) checkHealth(isForRenewals bool) {
 	}
 }
 
-// healthCheckLimit reports false if no further health check is needed.
+// healthCheckLimit returns the time limit of the next health check. It reports false if no further check is needed.
 func (n *node) healthCheckLimit(isForRenewals bool) (time.Duration, bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -123,14 +126,15 @@ func (n *node) healthCheckLimit(isForRenewals bool) (time.Duration, bool) {
 	oldest := n.awaitedReplies[index]
 	limit := max(oldest.limit, 2*minSilence)
 	if !isForRenewals {
-		// The health checks of hundreds of clients could fill a slow server's time by themselves.
+		// The limit grows with the silence, since the health checks of hundreds of clients could fill a slow server's
+		// time by themselves.
 		limit = max(oldest.limit, min(time.Since(oldest.began)/4, minProbePause))
 	}
 	return limit + openingTrips*n.rtt.min(), true
 }
 
-// abortOverdue ends the waits that began before this time. Their requests go on over the new connection, if it is open.
-// It reports whether they do.
+// abortOverdue ends the overdue waits that began before this time. It reports whether their requests can go on at once,
+// because fresh is open.
 func (n *node) abortOverdue(before time.Time, fresh *connection) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -179,7 +183,7 @@ func (n *node) planTick(now time.Time) {
 	n.ticker.Reset(n.nextTick.Sub(now))
 }
 
-// resumed is the end of the last pause of this process. No delay before that counts against the server.
+// resumed returns when this process last resumed after a pause. No delay before that counts against the server.
 func (n *node) resumed(now time.Time) time.Time {
 	if !n.nextTick.IsZero() && now.Sub(n.nextTick) >= minGrace {
 		return now
@@ -218,10 +222,11 @@ func (n *node) isHeldBack(kind laneKind) bool {
 }
 
 const (
-	// MaxBacklog is how long a reply may take at a server that answers no health check either.
+	// MaxBacklog is the longest wait for a reply, which applies at a server that answers no health check either.
 	MaxBacklog = time.Minute
 	// openingTrips is how many round trips a new connection may need.
 	openingTrips = 4
-	// tickInterval is shorter than any timeout, and than [LongDelay].
+	// tickInterval is the longest time between two checks for overdue replies. It is shorter than any reply's timeout,
+	// and than [LongDelay].
 	tickInterval = 40 * time.Millisecond
 )

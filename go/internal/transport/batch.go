@@ -9,8 +9,8 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-// probe finds out whether the connection leads to one server. Behind a sharding proxy, the server of
-// a batch's first key would grant locks that another server holds.
+// probe finds out whether the connection leads to one server, so that requests can be batched. Behind a sharding proxy,
+// the server of a batch's first key would grant locks that another server holds.
 func (p pipeline) probe(ctx context.Context) error {
 	t := p.node.transport
 	if p.isOneServer || !p.greeting.IsStandalone || t.IsCluster || t.AvoidsBatches || time.Now().Before(p.nextProbe) {
@@ -23,7 +23,7 @@ func (p pipeline) probe(ctx context.Context) error {
 	return err
 }
 
-// evalInBatches is eval with one script for like calls, where that is safe.
+// evalInBatches is eval, but combines calls of the same kind into one script where that is safe.
 func (p pipeline) evalInBatches(ctx context.Context, calls []*call) {
 	if !p.isOneServer || len(calls) < 2 {
 		p.eval(ctx, calls)
@@ -40,7 +40,7 @@ func (p pipeline) evalInBatches(ctx context.Context, calls []*call) {
 			}
 		}
 		if batch.members != nil && batch.err != nil && !p.node.isStale(batch.err) {
-			// The refusal may concern only one of the keys.
+			// The refusal may concern only one of the keys, so send the members again one by one.
 			again = append(again, batch.members...)
 			p.isOneServer = p.isOneServer && !wire.IsCrossSlot(batch.err)
 		}
@@ -83,7 +83,7 @@ func newBatch(members []*call) *call {
 	return &call{members: members, batch: batch, script: batch.Script()}
 }
 
-// split gives each member its answer.
+// split decodes the reply to a batch, and gives each member its answer.
 func (c *call) split(reply any) error {
 	answers, err := c.batch.Decode(c.number.text, reply)
 	for i, answer := range answers {

@@ -4,15 +4,17 @@ package transport
 
 import "time"
 
-// noteClientLimit records that the server has refused a connection for the lanes.
+// noteClientLimit records that the server has refused a connection for lock requests, since it has reached its
+// maxclients.
 func (n *node) noteClientLimit() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.clientLimitEnd = time.Now().Add(clientLimitTimeout)
 }
 
-// mustShare reports whether a new pipeline must wait for a connection that is in use, instead of dialling. The most
-// urgent lane then gets that connection, so attempts cannot starve renewals. The caller holds n.mu.
+// mustShare reports whether a new pipeline must wait for a connection that is in use, since the server has recently
+// refused further ones. The most urgent lane then gets that connection, so attempts cannot starve renewals. The caller
+// holds n.mu.
 func (n *node) mustShare() bool {
 	if n.clientLimitEnd.IsZero() || time.Now().After(n.clientLimitEnd) {
 		return false
@@ -28,7 +30,8 @@ func (n *node) mustShare() bool {
 	return pipelines > 0 && unclaimed <= 0
 }
 
-// closeSpare closes the lanes' idle connections except one, to make room for data. A holder cannot finish without that.
+// closeSpare closes all idle connections for lock requests except one, to make room at the server for a guarded call. A
+// holder cannot finish its work without that call.
 func (n *node) closeSpare() {
 	n.mu.Lock()
 	defer n.mu.Unlock()

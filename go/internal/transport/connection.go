@@ -16,7 +16,7 @@ type link struct {
 	close  func()
 }
 
-// newLink connects with its first command.
+// newLink returns a link that closes when ctx ends. It connects with its first command.
 func (t *Transport) newLink(ctx context.Context, connector *connect.Connector, address string) link {
 	server := connector.NewLink(address)
 	ctx, cancel := context.WithCancel(ctx)
@@ -34,7 +34,7 @@ func (t *Transport) newLink(ctx context.Context, connector *connect.Connector, a
 	}}
 }
 
-// roundTrip fails unless each command gets a reply, which may be a refusal.
+// roundTrip sends the commands together. It fails unless each gets a reply, which may be a refusal.
 func (l link) roundTrip(ctx context.Context, commands ...*redis.Cmd) error {
 	return l.server.RoundTrip(ctx, commands...)
 }
@@ -48,15 +48,16 @@ type connection struct {
 
 	isOpen  bool
 	lastUse time.Time
-	// openingTime is that of about three round trips.
+	// openingTime is how long connecting and logging in took, which is about three round trips.
 	openingTime time.Duration
 	greeting    wire.Greeting
-	// runID is set only for a server of a quorum.
+	// runID identifies the server's process. It is set only for a server of a quorum.
 	runID string
-	// proven has the scripts that have found the permissions for a lease.
+	// proven has the scripts that have already checked, on this connection, that the user has all permissions for a
+	// lease.
 	proven      map[*wire.Script]bool
 	isOneServer bool
-	// A refused feature is tried again at these times.
+	// nextProbe is when the check for a proxy may run again, and nextEvalsha when to try a refused EVALSHA again.
 	nextProbe, nextEvalsha time.Time
 }
 
@@ -67,7 +68,7 @@ func (n *node) newConnection() *connection {
 	return &connection{link: link, node: n, generation: n.generation, proven: map[*wire.Script]bool{}}
 }
 
-// open connects, and checks that the server is a primary and no stranger.
+// open connects, and checks that the server is a primary and belongs to this client's deployment.
 func (c *connection) open(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -103,7 +104,8 @@ func (c *connection) checkRole(hello *redis.Cmd) error {
 	return nil
 }
 
-// seemsDirect is false for what may be a proxy. That may resend a script by itself, and WAIT would then follow no write.
+// seemsDirect reports whether the connection seems to lead straight to a server. A proxy may resend a script by itself,
+// and WAIT would then follow no write.
 func (c *connection) seemsDirect() bool {
 	t := c.node.transport
 	return t.IsCluster || c.greeting.IsStandalone && !t.AvoidsBatches
@@ -112,14 +114,16 @@ func (c *connection) seemsDirect() bool {
 // needsTexts reports whether the server has recently refused EVALSHA.
 func (c *connection) needsTexts() bool { return time.Now().Before(c.nextEvalsha) }
 
-// learnFrom takes the error of a script, if any.
+// learnFrom takes the error of a script, which may be nil. If that refuses EVALSHA, the connection sends the scripts'
+// texts for a while.
 func (c *connection) learnFrom(err error) {
 	if wire.LacksEvalsha(err) {
 		c.nextEvalsha = time.Now().Add(RefusedPause)
 	}
 }
 
-// tracer is an argument that notes when go-redis writes it. No error tells whether it got that far.
+// tracer is a command argument that notes when go-redis writes it. No error of go-redis tells whether a command was
+// written.
 type tracer struct {
 	text       string
 	wasWritten bool
@@ -130,8 +134,9 @@ func (t *tracer) MarshalBinary() ([]byte, error) {
 	return []byte(t.text), nil
 }
 
-// String is what hooks show.
+// String returns the argument as hooks show it.
 func (t *tracer) String() string { return t.text }
 
-// RefusedPause keeps a user that lacks an optional permission from filling the server's log.
+// RefusedPause is how long a connection waits before it tries a refused optional command again. That keeps a user that
+// lacks the permission from filling the server's log.
 const RefusedPause = time.Minute

@@ -29,7 +29,8 @@ func (t *Transport) SendData(ctx context.Context, call *wire.GuardedCall, mayRes
 			return value, err
 		}
 		mayHaveWritten = mayHaveWritten || call.IsCommit() && !hasRunNothing(err)
-		// Others may have a connection, and wait for this caller's lock.
+		// Give up at a server that stays full. Other clients may have a connection, and be waiting for this caller's
+		// lock.
 		if connect.IsClientLimit(err) && !mayHaveWritten && time.Now().After(clientLimitEnd) {
 			return nil, dataFailure(ctx, err, mayHaveWritten)
 		}
@@ -48,12 +49,13 @@ func (t *Transport) SendData(ctx context.Context, call *wire.GuardedCall, mayRes
 // commit needs its [Confirmer].
 type Replicated struct{ Reply any }
 
-// dataAttempt is one copy of a call.
+// dataAttempt is one try at sending a guarded call.
 type dataAttempt struct {
 	call *wire.GuardedCall
-	// silenceTimeout is how long the connection may be silent.
+	// silenceTimeout is the timeout for silence: how long the connection may go without receiving a byte.
 	silenceTimeout time.Duration
-	// needsNewConnection says that the idle ones may have the fault of the last copy.
+	// needsNewConnection says that this try must not use an idle connection, which may have the same fault as the last
+	// one.
 	needsNewConnection bool
 	isResend           bool
 	mayResend          func() bool
@@ -65,13 +67,14 @@ func (a dataAttempt) next(err error) dataAttempt {
 	a.isResend = true
 	a.needsNewConnection = !connect.IsClientLimit(err)
 	if errors.Is(err, errSilentData) {
-		// The server may only be slow.
+		// The server may only be slow, so double the timeout.
 		a.silenceTimeout *= 2
 	}
 	return a
 }
 
-// mayPassLater is false for what needs an operator, such as a full server, since the caller holds a lock.
+// mayPassLater reports whether the error is transient, so that the call is worth resending. It is false for what needs
+// an operator, such as a server that is out of memory, since the caller holds a lock.
 func (a dataAttempt) mayPassLater(err error) bool {
 	switch {
 	case errors.As(err, new(wire.MissingGrant)):
@@ -100,7 +103,7 @@ func (t *Transport) tryData(ctx context.Context, attempt dataAttempt) (any, erro
 	return value, err
 }
 
-// pause reports false if the caller has left, or the transport is closed.
+// pause waits for span. It reports false if ctx has ended, or the transport is closed.
 func (t *Transport) pause(ctx context.Context, span time.Duration) bool {
 	select {
 	case <-ctx.Done():
@@ -110,7 +113,8 @@ func (t *Transport) pause(ctx context.Context, span time.Duration) bool {
 	return ctx.Err() == nil && t.closed.Err() == nil
 }
 
-// hasRunNothing is false for an unknown error reply, which may be a proxy's timeout.
+// hasRunNothing reports whether the error proves that this copy of a call has written nothing. It is false for an
+// unknown error reply, which may be a proxy's timeout.
 func hasRunNothing(err error) bool {
 	return OutcomeOf(err) == NotSent || connect.HasLoginEnded(err) || wire.PrecedesWrites(err)
 }
@@ -135,7 +139,8 @@ func dataFailure(ctx context.Context, err error, mayHaveWritten bool) error {
 }
 
 const (
-	// firstDataTimeout leaves time for two more copies within the shortest limit of a call.
+	// firstDataTimeout is the timeout for silence during a guarded call's first try. It leaves time for two more tries
+	// within the call's shortest time limit.
 	firstDataTimeout = time.Second
 	minResendPause   = 10 * time.Millisecond
 	maxResendPause   = 250 * time.Millisecond

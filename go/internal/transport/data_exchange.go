@@ -13,9 +13,11 @@ import (
 type dataExchange struct {
 	*dataConnection
 	sendsWait bool
-	// isReplicated is about the latest script only, since the WAIT behind a NOSCRIPT follows no write.
+	// isReplicated says that the replicas have confirmed the latest script. An earlier WAIT does not count, since the
+	// WAIT behind a NOSCRIPT follows no write.
 	isReplicated bool
-	// hasWaitFailed ends the connection, since a demoted server hangs up after its UNBLOCKED.
+	// hasWaitFailed says that WAIT has returned an error. The connection is then dropped, since a demoted server hangs
+	// up after its UNBLOCKED.
 	hasWaitFailed bool
 }
 
@@ -38,7 +40,7 @@ func (e *dataExchange) callScript(ctx context.Context, verb, script string, keys
 		words = append(words, key)
 	}
 	command := redis.NewCmd(ctx, append(words, args...)...)
-	// Beforehand, since a hook may panic.
+	// Mark the connection as broken until the send succeeds, since a hook may panic.
 	e.isBroken = true
 	if err := e.send(ctx, command); err != nil {
 		command.SetErr(err)
@@ -61,5 +63,6 @@ func (e *dataExchange) send(ctx context.Context, script *redis.Cmd) error {
 	return err
 }
 
-// commitWait is far below firstDataTimeout, and as in the other clients. Slower replicas confirm through the receipt.
+// commitWait is the timeout of the WAIT that follows a commit. It is far below firstDataTimeout, and as in the other
+// clients. Slower replicas confirm through the receipt.
 const commitWait = 100 * time.Millisecond

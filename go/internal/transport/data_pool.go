@@ -14,13 +14,14 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-// dataPool has a node's connections for data during one generation. Their delays and failures do not count for the lanes.
+// dataPool has a node's connections for guarded calls during one generation. Their delays and failures do not affect
+// the connections for lock requests.
 type dataPool struct {
 	// ctx ends with the generation, and closes all connections.
 	ctx   context.Context
 	close context.CancelFunc
 	inUse chan struct{}
-	// idle needs node.mu, and has the most recently used last.
+	// idle has the unused connections, with the most recently used last. It needs node.mu.
 	idle []*dataConnection
 }
 
@@ -41,7 +42,7 @@ func (n *node) currentDataPool() *dataPool {
 	return n.data
 }
 
-// sendData sends one copy. Its errors are those of [SendGuarded].
+// sendData sends one copy of a guarded call over a pooled connection. Its errors are those of [SendGuarded].
 func (n *node) sendData(ctx context.Context, attempt dataAttempt) (any, error) {
 	pool := n.currentDataPool()
 	select {
@@ -59,7 +60,8 @@ func (n *node) sendData(ctx context.Context, attempt dataAttempt) (any, error) {
 		return nil, &Failure{Outcome: NotSent, Cause: err}
 	}
 	defer n.giveBackData(pool, conn)
-	// At a stalled replica, WAIT must not occupy the connections that reads need.
+	// Skip WAIT once over half of the pool is in use. At a stalled replica, it must not occupy the connections that
+	// reads need.
 	if len(pool.inUse) > cap(pool.inUse)/2 {
 		attempt.wantsWait = false
 	}
@@ -70,7 +72,8 @@ func (n *node) sendData(ctx context.Context, attempt dataAttempt) (any, error) {
 	return value, err
 }
 
-// giveBackData also frees the connection's place in the pool.
+// giveBackData returns a healthy connection to the pool, and closes any other. It also frees the caller's slot in
+// pool.inUse.
 func (n *node) giveBackData(pool *dataPool, conn *dataConnection) {
 	if conn.isOpen && !conn.isBroken {
 		n.mu.Lock()
@@ -84,13 +87,14 @@ func (n *node) giveBackData(pool *dataPool, conn *dataConnection) {
 	<-pool.inUse
 }
 
-// takeForData needs a place in the pool. After an error, the caller no longer has that place.
+// takeForData returns an idle or a new connection. The caller must have a slot in pool.inUse, and no longer has it
+// after an error.
 func (n *node) takeForData(ctx context.Context, pool *dataPool, needsNew bool) (*dataConnection, error) {
 	if conn := n.popIdle(pool); conn != nil {
 		if !needsNew {
 			return conn, nil
 		}
-		// This keeps the pool within its size.
+		// Close an idle connection for the new one, to keep the pool within its size.
 		conn.close()
 	}
 	link := n.transport.newLink(pool.ctx, n.transport.Connector, n.address)
@@ -121,11 +125,11 @@ func (n *node) takeForData(ctx context.Context, pool *dataPool, needsNew bool) (
 	return conn, nil
 }
 
-// openIn uses only the values of ctx.
+// openIn connects and logs in, until its own timeout or the end of the pool. It uses only the values of ctx.
 func (c *dataConnection) openIn(ctx context.Context, pool *dataPool) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), openingTrips*MaxLimit)
 	defer cancel()
-	// Closing ends neither a dial nor a call of the credentials provider.
+	// Cancel when the pool ends, since closing the link ends neither a dial nor a call of the credentials provider.
 	defer context.AfterFunc(pool.ctx, cancel)()
 	err := c.open(ctx)
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
@@ -148,12 +152,12 @@ func (n *node) popIdle(pool *dataPool) *dataConnection {
 }
 
 func (c *dataConnection) run(ctx context.Context, attempt dataAttempt) (any, error) {
-	// The wait for this connection may have taken long.
+	// Check again, since the wait for this connection may have taken long.
 	if attempt.isResend && !attempt.mayResend() {
 		return nil, &Failure{Outcome: NotSent, Cause: errors.New("it is too late for a retry")}
 	}
 	c.meter.Received.Store(0)
-	// The kernel's buffer hides the progress of an upload.
+	// Allow extra silence for a large request, since the kernel's buffer hides the progress of an upload.
 	upload := time.Duration(attempt.call.Size) * time.Second / slowestUpload
 	silence := &silenceWatch{conn: c, silenceTimeout: attempt.silenceTimeout + c.openingTime + upload}
 	timer := silence.checkLater(0)
@@ -181,7 +185,7 @@ func (c *dataConnection) run(ctx context.Context, attempt dataAttempt) (any, err
 	}
 }
 
-// silenceWatch closes a connection that receives no byte for as long as its silenceTimeout.
+// silenceWatch closes a connection that receives no byte for a whole timeout.
 type silenceWatch struct {
 	conn           *dataConnection
 	silenceTimeout time.Duration
@@ -202,8 +206,8 @@ func (w *silenceWatch) checkLater(received int64) *time.Timer {
 var errSilentData = errors.New("the server is silent")
 
 const (
-	// MaxDataConnections is for each primary. Further calls wait.
+	// MaxDataConnections limits the connections for guarded calls to each primary. Further calls wait.
 	MaxDataConnections = 32
-	// slowestUpload is in bytes a second, which is about one megabit.
+	// slowestUpload is the lowest upload speed that timeouts allow for, in bytes a second: about one megabit.
 	slowestUpload = 128 << 10
 )

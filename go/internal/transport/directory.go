@@ -10,30 +10,31 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-// directory passes each request to the primary of its key. The failover and cluster clients of go-redis
-// believe the first server that answers, so the directory asks the sentinels or the nodes itself. Its
-// view makes all decisions about them, and a [driver] runs that.
+// directory passes each request to the primary of its key. The failover and cluster clients of go-redis believe the
+// first server that answers, so the directory asks the sentinels or the nodes itself. Its [topology.View] decides whom
+// to ask and to believe, and a [driver] does the I/O.
 type directory struct {
 	transport *Transport
-	// only is set if the client has one fixed address. There is no view then.
+	// only is the node of a client with one fixed address, which needs no view. It is nil with sentinels or a cluster.
 	only *node
 	// changed wakes the driver.
 	changed chan struct{}
 
 	// A node's mutex may be locked under mu.
 	mu sync.Mutex
-	// view is nil before the first request.
+	// view decides which servers are the primaries. It is nil before the first request.
 	view *topology.View
-	// primaries is the view's latest finding.
+	// primaries is the latest slot map that the view has reported.
 	primaries *topology.SlotMap
 	nodes     map[string]*node
 	parked    []parkedRequest
 }
 
-// parkedRequest waits for the answers of the sources.
+// parkedRequest is a request that waits until the sentinels or cluster nodes have said where its primary is.
 type parkedRequest struct {
 	*request
-	// until is when it leaves for the known primary anyway. Silent sources must not cost a lease there.
+	// until is when the request goes to the last known primary anyway. Silent sentinels or nodes must not cost a lease
+	// at a primary that works.
 	until time.Time
 }
 
@@ -45,7 +46,8 @@ func newDirectory(t *Transport) *directory {
 	return d
 }
 
-// route passes a request to its primary, and never blocks. In doubt, it asks the sources first.
+// route passes a request to its primary, and never blocks. If isInDoubt is set, it first asks the sentinels or cluster
+// nodes for the primary.
 func (d *directory) route(r *request, isInDoubt bool) {
 	switch {
 	case d.transport.closed.Err() != nil:
@@ -80,14 +82,14 @@ func (d *directory) routeByView(r *request, isInDoubt bool) {
 	}
 	timeout := r.limit / 2
 	if isInDoubt {
-		// Its first copy has used up some of the time.
+		// The request's first copy has used up some of its time.
 		timeout = r.limit / 4
 	}
 	d.parked = append(d.parked, parkedRequest{request: r, until: now.Add(timeout)})
 	offer(d.changed, struct{}{})
 }
 
-// startView needs d.mu.
+// startView creates the view, and starts its driver. It needs d.mu.
 func (d *directory) startView(now time.Time) {
 	t := d.transport
 	if t.MasterName != "" {
@@ -108,7 +110,7 @@ func (d *directory) redirect(r *request, address string) {
 	d.nodeAt(address).enqueue(r)
 }
 
-// refresh has the sources asked soon, since a request has failed.
+// refresh has the sentinels or cluster nodes asked for the primaries soon, as after a failed request.
 func (d *directory) refresh() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -118,7 +120,8 @@ func (d *directory) refresh() {
 	}
 }
 
-// follow adopts a finding, and leaves the servers that are no longer primaries. It needs d.mu.
+// follow adopts a new slot map. It retires the servers that are no longer primaries, and resends their recent releases.
+// It needs d.mu.
 func (d *directory) follow(found *topology.SlotMap) {
 	hasChanged := d.primaries != nil && !found.HasSameOwners(d.primaries)
 	d.primaries = found
@@ -135,8 +138,8 @@ func (d *directory) follow(found *topology.SlotMap) {
 	d.transport.OnNewPrimary()
 }
 
-// unpark sends on the requests that have waited enough, and returns those of them without a primary.
-// It needs d.mu.
+// unpark passes the parked requests that need wait no longer to their primaries. It returns those for which no primary
+// is known. It needs d.mu.
 func (d *directory) unpark(now time.Time, hasReport bool) (withoutPrimary []*request) {
 	isConfirmed := !d.view.HoldsRequests() && !d.view.ExpectsNews()
 	var stillParked []parkedRequest
@@ -168,7 +171,7 @@ func (d *directory) nextDeadline() time.Time {
 	return next
 }
 
-// failParked is for Close.
+// failParked fails all parked requests when the transport closes.
 func (d *directory) failParked() {
 	d.mu.Lock()
 	parked := d.parked
@@ -179,7 +182,7 @@ func (d *directory) failParked() {
 	}
 }
 
-// primaryOf is nil if no primary is known.
+// primaryOf returns the node of the key's primary, or nil if none is known.
 func (d *directory) primaryOf(key string) *node {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -10,7 +10,8 @@ import (
 // driver runs a directory's view: it carries out the actions, and feeds it the events and the time.
 type driver struct {
 	*directory
-	// sources has those with a connection or a question. Only the driver's goroutine uses it.
+	// sources has, by address, the sentinels or cluster nodes with a connection or an open question. Only the driver's
+	// goroutine uses it.
 	sources map[string]*source
 	events  chan sourceEvent
 }
@@ -53,7 +54,7 @@ func (d *driver) handle(e sourceEvent) {
 	case topology.Failure:
 		d.drop(e.from.address)
 	case topology.Closed:
-		// A question may have crossed this event.
+		// Keep the source if a new question was sent to it before this event arrived.
 		if !e.from.isAsked {
 			d.drop(e.from.address)
 		}

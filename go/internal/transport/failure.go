@@ -20,7 +20,7 @@ const (
 type Failure struct {
 	Outcome Outcome
 	Cause   error
-	// late is set if a copy was unanswered at the time limit.
+	// late receives the eventual result of a copy that was still unanswered at the time limit. It is nil otherwise.
 	late *lateResult
 }
 
@@ -33,7 +33,8 @@ func (f *Failure) Error() string {
 
 func (f *Failure) Unwrap() error { return f.Cause }
 
-// OutcomeOf is [Unknown] for an error without a [Failure].
+// OutcomeOf returns what has become of the request that returned err: [Answered] for nil, and [Unknown] for an error
+// without a [Failure].
 func OutcomeOf(err error) Outcome {
 	if err == nil {
 		return Answered

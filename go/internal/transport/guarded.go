@@ -17,7 +17,8 @@ type Scripter interface {
 	EvalSha(ctx context.Context, hash string, keys []string, args ...any) *redis.Cmd
 }
 
-// SendGuarded returns the script's reply. Nothing has run after [NotSent], a [wire.Rejection] or a [wire.MissingGrant].
+// SendGuarded runs a guarded call on rdb, and returns the script's reply. Nothing has run after [NotSent], a
+// [wire.Rejection] or a [wire.MissingGrant].
 func SendGuarded(ctx context.Context, rdb Scripter, call *wire.GuardedCall) (any, error) {
 	gate := &gate{text: call.GrantCount}
 	args := append([]any{gate}, call.MoreArgs...)
@@ -28,7 +29,7 @@ func SendGuarded(ctx context.Context, rdb Scripter, call *wire.GuardedCall) (any
 	if err == nil {
 		return value, nil
 	}
-	// A hook of the user's client may have wrapped it.
+	// A hook of the user's client may have wrapped redis.Nil.
 	if errors.Is(err, redis.Nil) {
 		return nil, redis.Nil
 	}
@@ -41,14 +42,14 @@ func SendGuarded(ctx context.Context, rdb Scripter, call *wire.GuardedCall) (any
 	return nil, wire.ReadGuardedError(wire.WithoutArguments(err))
 }
 
-// Confirmer touches a receipt at the server that was its primary before the commit. A receipt can migrate
-// without its data, so the answer of another server would prove nothing.
+// Confirmer checks that the replicas have a commit, by touching its receipt at the server that was the primary before
+// the commit. A receipt can migrate without its data, so the answer of another server would prove nothing.
 type Confirmer struct {
 	primary *node
 	receipt wire.TouchReceipt
 }
 
-// ConfirmerOf reports false if the receipt's primary is not known.
+// ConfirmerOf returns the [Confirmer] for a receipt. It reports false if the receipt's primary is not known.
 func (t *Transport) ConfirmerOf(receipt wire.TouchReceipt) (Confirmer, bool) {
 	d := t.directory
 	d.mu.Lock()
@@ -60,7 +61,7 @@ func (t *Transport) ConfirmerOf(receipt wire.TouchReceipt) (Confirmer, bool) {
 	return Confirmer{primary, receipt}, primary != nil
 }
 
-// Confirm reports whether that server has the receipt, and so do its replicas.
+// Confirm reports whether the primary from before the commit has the receipt, and so do its replicas.
 func (c Confirmer) Confirm(ctx context.Context) (bool, error) {
 	r := newRequest(c.receipt, MaxLimit)
 	r.node = c.primary
@@ -68,7 +69,7 @@ func (c Confirmer) Confirm(ctx context.Context) (bool, error) {
 	return result.Kind == wire.Renewed, err
 }
 
-// gate is an argument that notes when go-redis writes it. Unlike a [tracer], it can also prevent that,
+// gate is a command argument that notes when go-redis writes it. Unlike a [tracer], it can also prevent the write,
 // since a client that writes in the background may still have the command after an error.
 type gate struct {
 	text  string
@@ -83,10 +84,11 @@ func (g *gate) MarshalBinary() ([]byte, error) {
 	return []byte(g.text), nil
 }
 
-// String is what hooks show.
+// String returns the argument as hooks show it.
 func (g *gate) String() string { return g.text }
 
-// shut reports whether the command has never been written, and then it never will be.
+// shut keeps the command from being written later, and reports true. It reports false if the command has already been
+// written.
 func (g *gate) shut() bool { return g.state.CompareAndSwap(gateOpen, gateShut) }
 
 const (

@@ -1,6 +1,6 @@
 package transport
 
-// A burst opens many connections, which count against the server's maxclients until they are closed.
+// Closing idle connections. A burst opens many, which count against the server's maxclients until they are closed.
 
 import (
 	"context"
@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// planIdleCheck needs n.mu. The lanes keep one connection, so a client without further ones has no timer.
+// planIdleCheck schedules closeIdle if there are spare idle connections. One connection for lock requests is always
+// kept, so a client without further ones has no timer. It needs n.mu.
 func (n *node) planIdleCheck() {
 	hasSpare := len(n.idle) > 1 || n.data != nil && len(n.data.idle) > 0
 	if !hasSpare || n.isIdleCheckPlanned || n.ctx.Err() != nil {
@@ -23,7 +24,8 @@ func (n *node) planIdleCheck() {
 	context.AfterFunc(n.ctx, func() { n.idleCheck.Stop() })
 }
 
-// closeIdle relies on the order of both lists, which begin with the least recently used connection.
+// closeIdle closes the spare connections that have been unused for maxIdle. It relies on both idle lists beginning with
+// the least recently used connection.
 func (n *node) closeIdle() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -36,7 +38,8 @@ func (n *node) closeIdle() {
 	n.planIdleCheck()
 }
 
-// closeLanesUnusedFor needs n.mu, and keeps one idle connection.
+// closeLanesUnusedFor closes the idle connections for lock requests that have been unused for span, but keeps one. It
+// needs n.mu.
 func (n *node) closeLanesUnusedFor(span time.Duration) {
 	for len(n.idle) > 1 && time.Since(n.idle[0].lastUse) >= span {
 		n.idle[0].close()
@@ -45,7 +48,8 @@ func (n *node) closeLanesUnusedFor(span time.Duration) {
 }
 
 const (
-	// maxIdle is as in Rust: load balancers drop a connection in silence after four minutes or more.
+	// maxIdle is how long a spare connection is kept unused, as in the Rust client. Load balancers drop a connection in
+	// silence after four minutes or more.
 	maxIdle           = 3 * time.Minute
 	idleCheckInterval = 10 * time.Second
 )

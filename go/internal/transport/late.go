@@ -4,14 +4,15 @@ import "errors"
 
 // lateResult is what becomes of a copy that was still unanswered at its request's time limit.
 type lateResult struct {
-	// done is closed when the rest is set.
+	// done is closed once result and hasAnswer are final.
 	done      chan struct{}
 	result    Result
 	hasAnswer bool
 }
 
-// AwaitLate takes the error of a request. If a copy of that may still wait in the server's backlog, it returns
-// only when the copy is answered or its connection has ended. It reports whether there is an answer.
+// AwaitLate waits for the late answer to the request that has failed with err. If a copy of the request may still be in
+// the server's backlog, it returns only when that copy is answered or its connection has ended. It reports whether
+// there is an answer.
 func AwaitLate(err error) (Result, bool) {
 	var failure *Failure
 	if !errors.As(err, &failure) || failure.late == nil {

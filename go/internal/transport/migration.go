@@ -21,14 +21,14 @@ func (n *node) awaitMigration(r *request, refusal error) {
 	r.redirections = 0
 	r.isAsking = false
 	if renewal, ok := r.body.(wire.Renew); ok && renewal.WithFence && !renewal.IsShare {
-		// The lock's own key is always in one place, so the lease need not wait.
+		// Renew at once without the fence key. The lock's own key is always at one server, so the lease need not wait.
 		renewal.WithFence = false
 		r.body = renewal
 		n.transport.directory.route(r, false)
 		return
 	}
 	r.pause = min(max(minMigrationPause, 2*r.pause), maxMigrationPause)
-	// The caller should get the reason, and not a timeout.
+	// Fail before the time limit, so that the caller gets the reason and not a timeout.
 	if time.Since(r.routedAt)+2*r.pause >= r.limit {
 		r.fail(fmt.Errorf("%s is migrating this key's slot; if that is stuck, run `redis-cli --cluster fix`: %w",
 			n.address, refusal))
@@ -42,7 +42,8 @@ func (n *node) awaitMigration(r *request, refusal error) {
 }
 
 const (
-	// minMigrationPause is short, since most slots migrate within milliseconds.
+	// minMigrationPause is the first pause before a retry in a migrating slot. It is short, since most slots migrate
+	// within milliseconds.
 	minMigrationPause = 5 * time.Millisecond
 	maxMigrationPause = 250 * time.Millisecond
 )

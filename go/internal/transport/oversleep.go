@@ -2,8 +2,8 @@ package transport
 
 import "time"
 
-// Oversleep keeps a time limit from blaming the server for this process. If a timer is late, the process was
-// stopped or starved, and a reply may lie unread.
+// Oversleep extends a time limit whose timer fires late. The process was then stopped or starved, so a reply may lie
+// unread, and the server is not to blame.
 type Oversleep struct{ graces int }
 
 // Grace returns how much longer to wait after a timer that was due at this time, or zero.
@@ -17,10 +17,11 @@ func (o *Oversleep) Grace(due time.Time) time.Duration {
 }
 
 const (
-	// minOversleep is more than a timer is late on an idle machine.
+	// minOversleep is how late a timer must be to extend a time limit. On an idle machine, timers are less late.
 	minOversleep = 2 * time.Millisecond
-	// minGrace: a busy Go program polls its sockets only every 10 ms.
+	// minGrace is the shortest extension of a time limit, since a busy Go program polls its sockets only every 10 ms.
 	minGrace = 20 * time.Millisecond
-	// maxGraces lets a process that is always starved notice an outage.
+	// maxGraces is how often one time limit may be extended, so that a process that is always starved still notices an
+	// outage.
 	maxGraces = 4
 )

@@ -21,12 +21,12 @@ type call struct {
 	members []*call
 	batch   wire.Batch
 
-	// script is nil for a plain command.
+	// script is the script that the call runs, or nil for a plain command.
 	script  *wire.Script
 	number  tracer
 	command *redis.Cmd
 
-	// answer may be shared with other members of a batch.
+	// answer is the decoded reply. It may be shared with other members of a batch.
 	answer *wire.Answer
 	err    error
 }
@@ -36,7 +36,7 @@ type pipeline struct {
 	*connection
 	lane              laneKind
 	shortest, longest time.Duration
-	// isCheck says that all requests are the transport's own.
+	// isCheck says that all requests are the transport's own checks, for which no caller waits.
 	isCheck bool
 	// silenceTimeout is how long a reply may take before a health check begins.
 	silenceTimeout time.Duration
@@ -44,7 +44,8 @@ type pipeline struct {
 	omitsWait bool
 }
 
-// send returns a finished call for each request that is still wanted.
+// send sends the requests as one pipeline, and opens the connection first if necessary. It returns a finished call for
+// each request that is still wanted.
 func (c *connection) send(requests []*request) []*call {
 	p := pipeline{connection: c, lane: requests[0].lane, shortest: requests[0].limit, isCheck: true}
 	for _, r := range requests {
@@ -83,28 +84,29 @@ func (c *connection) send(requests []*request) []*call {
 	if err == nil {
 		p.evalConfirmed(ctx, calls)
 		for _, call := range calls {
-			// A plain command has no request number that could tell.
+			// A plain command always counts as written, since it has no request number whose tracer could tell.
 			call.request.complete(call.number.wasWritten || call.script == nil, call.err)
 			if call.err == nil && call.proves {
 				c.proven[call.script] = true
 			}
 		}
 	}
-	// A server that admits no further connection may still serve the open ones.
+	// Only the failure of an open connection discredits the others. A server that admits no further connection may
+	// still serve the open ones.
 	if c.isOpen && slices.ContainsFunc(calls, func(call *call) bool { return c.node.isStale(call.err) }) {
 		c.node.distrust(c)
 	}
 	return calls
 }
 
-// open outlasts the requests' time limits, since later requests need the connection too.
+// open connects and logs in. It goes on beyond the requests' time limits, since later requests need the connection too.
 func (p pipeline) open(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	a := p.newAwaitedReply()
 	a.isOpening = true
 	a.abort = func() {
-		// Closing ends neither a dial nor a call of the credentials provider.
+		// Cancel too, since closing ends neither a dial nor a call of the credentials provider.
 		cancel()
 		p.close()
 	}
@@ -136,8 +138,8 @@ func (c *connection) newCall(r *request) *call {
 	return &call{request: r, script: script, proves: script != nil && script.CanProve && !c.proven[script]}
 }
 
-// eval sends hashes first, then the text of each missing script once, and at last only texts: behind
-// a proxy, a text reaches only one of the servers.
+// eval runs the calls in up to three round trips. It sends EVALSHA first, then the text of each missing script once,
+// and at last only texts: behind a proxy, a text reaches only one of the servers.
 func (p pipeline) eval(ctx context.Context, calls []*call) {
 	for round := 0; round < 3 && len(calls) > 0; round++ {
 		onlyTexts := round == 2 || p.needsTexts()
@@ -202,7 +204,8 @@ func (p pipeline) exchange(ctx context.Context, calls []*call) {
 	}
 }
 
-// replicaLimit is zero if the pipeline waits for no replica. It leaves time to report too few of them.
+// replicaLimit returns the timeout of the pipeline's WAIT, or zero if it waits for no replica. It is half of the
+// shortest time limit, which leaves time to report too few replicas.
 func (p pipeline) replicaLimit() time.Duration {
 	if p.node.transport.Replicas == 0 || p.lane == releases {
 		return 0
@@ -233,5 +236,6 @@ func (c *call) read() error {
 	return err
 }
 
-// minSilence is more than a healthy server on a busy machine adds to a round trip.
+// minSilence is the silence beyond the usual round trips after which a connection may be dead. A healthy server on a
+// busy machine adds less.
 const minSilence = 250 * time.Millisecond

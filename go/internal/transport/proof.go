@@ -10,7 +10,8 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-// recognize checks that a primary's address has not gone to a stranger, which would grant held locks.
+// recognize checks that a primary's address has not gone to a server of another deployment, which would grant locks
+// that are held.
 func (d *directory) recognize(ctx context.Context, c *connection) error {
 	if d.transport.IsVoter {
 		return d.recognizeVoter(ctx, c)

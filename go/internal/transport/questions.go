@@ -1,6 +1,6 @@
 package transport
 
-// The commands behind the view's questions.
+// The Redis commands for each [topology.Question], and the decoding of their replies.
 
 import (
 	"cmp"
@@ -67,7 +67,7 @@ func askForStanding(ctx context.Context, l link) (topology.Standing, error) {
 
 func (s *source) askForPrimary(ctx context.Context, c *sourceConnection, withPeers bool) (topology.Event, error) {
 	t := s.transport
-	// The epoch comes first, so that it is never newer than the address.
+	// Ask for the epoch first, so that it is never newer than the address.
 	master := s.sentinelCommand(ctx, "master")
 	address := s.sentinelCommand(ctx, "get-master-addr-by-name")
 	others := s.sentinelCommand(ctx, "sentinels")
@@ -76,7 +76,7 @@ func (s *source) askForPrimary(ctx context.Context, c *sourceConnection, withPee
 	if withPeers {
 		commands = append(commands, others)
 	}
-	// Without the permission for the first command, all epochs are zero, and the majority decides.
+	// Without the permission for SENTINEL MASTER, all epochs are zero, and the majority decides.
 	switch err := cmp.Or(c.roundTrip(ctx, commands...), address.Err(), optionalErr(master)); {
 	case err == redis.Nil:
 		return nil, wire.Misconfigured(fmt.Sprintf("the sentinels know no primary named %.64q; check MasterName", t.MasterName))
@@ -114,13 +114,14 @@ func (s *source) sentinelCommand(ctx context.Context, name string) *redis.Cmd {
 	return redis.NewCmd(ctx, "sentinel", name, s.transport.MasterName)
 }
 
-// readPeers fails for a passing error. Without its peers, nobody can tell a sentinel from a stranger, and
-// only the user may waive that, by withholding the permission.
+// readPeers decodes the reply to SENTINEL SENTINELS, and fails after a transient error. Without its peers, a sentinel
+// cannot be told from one of another group. Only the user may waive that check, by withholding the permission.
 func readPeers(command *redis.Cmd) (topology.Peers, error) {
 	return topology.Peers{Listed: wire.ReadSentinels(command.Val()), AreHidden: command.Err() != nil}, optionalErr(command)
 }
 
-// optionalErr is nil if the user or the server lacks the command.
+// optionalErr returns the error of an optional command. It returns nil if the refusal is permanent, as when the user or
+// the server lacks the command.
 func optionalErr(command *redis.Cmd) error {
 	if wire.IsPermanent(command.Err()) {
 		return nil

@@ -6,7 +6,7 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-// pastRelease is one that a failover may lose. Its key would then block the lock for a TTL, and its
+// pastRelease is an answered release that a failover may lose. Its key would then block the lock for a TTL, and its
 // queue entry for one grant.
 type pastRelease struct {
 	body wire.Request
@@ -16,7 +16,7 @@ type pastRelease struct {
 func (n *node) rememberRelease(r *request) {
 	body := r.body
 	if release, isRelease := body.(wire.Release); isRelease && release.Timeouts.Count > 0 {
-		// By the time of a replay, the overload may be long over.
+		// Drop the report of timeouts, since by the time of a replay the overload may be long over.
 		release.Timeouts = wire.Timeouts{}
 		body = release
 	}
@@ -28,8 +28,8 @@ func (n *node) rememberRelease(r *request) {
 	}
 }
 
-// replayReleases sends the recent releases of a former primary to its successor. No token is used
-// after its release, so this takes a lock from nobody.
+// replayReleases sends the recent releases of a former primary to its successor. No lock token is used after its
+// release, so this takes a lock from nobody.
 func (n *node) replayReleases() {
 	n.mu.Lock()
 	released := n.released
@@ -38,7 +38,7 @@ func (n *node) replayReleases() {
 	for _, past := range released {
 		if time.Since(past.at) < replayWindow {
 			r := newRequest(past.body, MaxLimit)
-			// After a failure, the key ends with its TTL.
+			// Ignore the result. After a failure, the key ends with its TTL.
 			n.transport.submit(n.transport.closed, r, func(Result, error) {})
 		}
 	}

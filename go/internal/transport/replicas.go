@@ -14,9 +14,10 @@ import (
 
 // evalConfirmed runs the calls, and has the replicas confirm each grant, renewal and touch of a receipt.
 //
-// Joins and polls travel without a WAIT: Valkey's replicas lack TCP_NODELAY, so a needless WAIT can delay the holder's
-// by 40 ms. If one is granted after all, it is sent again with its WAIT, and only the second reply counts. A WAIT by
-// itself compares only offsets, so it would also succeed after a failover and back that has lost the grant.
+// Attempts that only join or poll the queue travel without a WAIT: Valkey's replicas lack TCP_NODELAY, so a needless
+// WAIT can delay the holder's by 40 ms. If such an attempt is granted after all, it is sent again with its WAIT, and
+// only the second reply counts. A WAIT by itself compares only offsets, so it would also succeed after a failover and
+// back that has lost the grant.
 func (p pipeline) evalConfirmed(ctx context.Context, calls []*call) {
 	if p.replicaLimit() == 0 || slices.ContainsFunc(calls, (*call).expectsWrite) {
 		p.evalInBatches(ctx, calls)
@@ -30,8 +31,8 @@ func (p pipeline) evalConfirmed(ctx context.Context, calls []*call) {
 	p.eval(ctx, granted)
 }
 
-// expectsWrite reports whether the call will probably need its replicas. That is false for a join, a poll or a
-// question. A wrong guess costs only time.
+// expectsWrite reports whether the call will probably need a WAIT for its replicas. That is false for an attempt that
+// expects no grant, a plain command and an inspection. A wrong guess costs only time.
 func (c *call) expectsWrite() bool {
 	switch body := c.request.body.(type) {
 	case wire.Acquire:
@@ -43,7 +44,8 @@ func (c *call) expectsWrite() bool {
 	}
 }
 
-// needingReplicas returns the grants, renewals and touches of receipts, also from batches. A loss needs no replica.
+// needingReplicas returns the calls, including members of batches, whose answer the replicas must confirm: grants,
+// renewals and touches of receipts. A loss needs no replica.
 func needingReplicas(calls []*call) []*call {
 	var found []*call
 	for _, call := range calls {
@@ -58,7 +60,7 @@ func needingReplicas(calls []*call) []*call {
 	return found
 }
 
-// checkWait fails unless WAIT has counted so many replicas.
+// checkWait returns an error unless the reply to WAIT counts at least this many replicas.
 func checkWait(wait *redis.Cmd, replicas int) error {
 	count, err := wait.Int()
 	if err == nil && count < replicas {

@@ -17,34 +17,36 @@ type request struct {
 	body  wire.Request
 	lane  laneKind
 	limit time.Duration
-	// node, if set, is the only one that may answer.
+	// node, if set, is the only server that the request may go to.
 	node *node
-	// isCheck says that the transport asks for itself.
+	// isCheck says that the request is one of the transport's own checks, for which no caller waits.
 	isCheck bool
 
 	ctx  context.Context
 	done func(Result, error)
-	// One of these is set before done is called.
+	// Either answer or err is set before done is called.
 	answer *wire.Answer
 	err    error
 
-	// Only the pipeline that has the request uses these.
+	// Only the pipeline that currently has the request uses these fields.
 	hasFailed, isAsking bool
 	redirections        int
 	runID               string
-	// routedAt and pause limit the wait for a migration.
+	// routedAt is when the request was first routed, and pause is the latest pause before a retry. They limit the wait
+	// for a migrating slot.
 	routedAt time.Time
 	pause    time.Duration
 
-	// The rest no longer changes once the request is settled.
+	// mu guards the fields below, which no longer change once the request is settled.
 	mu        sync.Mutex
 	timer     *time.Timer
 	deadline  time.Time
 	oversleep Oversleep
 	isSettled bool
-	// hasLeftLane says that the limit has begun anew. Further copies share that time.
+	// hasLeftLane says that a pipeline has taken the request, which restarts its time limit. Further copies share that
+	// time.
 	hasLeftLane bool
-	// isDue says that a copy is under way.
+	// isDue says that a copy is under way, so that an answer is due.
 	isDue bool
 	late  *lateResult
 	// sends counts the copies that were written.
@@ -66,8 +68,9 @@ type Result struct {
 	Delay time.Duration
 }
 
-// Do returns the answer to a request, or a [Failure]. The limit applies to the wait for a connection, and anew
-// from the first write. All but renewals and releases also end with their context, and with [Transport.EndAttempts].
+// Do sends a request, and returns its answer or a [Failure]. The time limit applies to the wait for a connection, and
+// anew from the first write. All requests but renewals and releases also end with their context, and with
+// [Transport.EndAttempts].
 func (t *Transport) Do(ctx context.Context, body wire.Request, limit time.Duration) (Result, error) {
 	return t.do(ctx, newRequest(body, limit))
 }
@@ -93,7 +96,7 @@ func (t *Transport) Send(ctx context.Context, body wire.Request, limit time.Dura
 	t.submit(ctx, newRequest(body, limit), done)
 }
 
-// Release is [Transport.Send] with the longest limit.
+// Release is [Transport.Send] with the time limit [MaxLimit].
 func (t *Transport) Release(ctx context.Context, body wire.Release, done func(Result, error)) {
 	t.Send(ctx, body, MaxLimit, done)
 }
@@ -113,7 +116,8 @@ func newRequest(body wire.Request, limit time.Duration) *request {
 	return r
 }
 
-// submit calls done once, from another goroutine. done must not block.
+// submit starts a request's timer, and routes the request. It calls done once, from another goroutine. done must not
+// block.
 func (t *Transport) submit(ctx context.Context, r *request, done func(Result, error)) {
 	r.ctx = ctx
 	r.done = done
@@ -124,7 +128,8 @@ func (t *Transport) submit(ctx context.Context, r *request, done func(Result, er
 	t.directory.route(r, false)
 }
 
-// expire frees the caller. A copy that is under way keeps its connection.
+// expire runs on the request's timer, and fails the request if its time limit has passed. A copy that is under way
+// keeps its connection.
 func (r *request) expire() {
 	if r.settleIfExpired() {
 		failure := r.failure(context.DeadlineExceeded)
@@ -140,7 +145,7 @@ func (r *request) settleIfExpired() bool {
 	if r.isSettled {
 		return false
 	}
-	// The write has moved the deadline. Few requests get here, so it leaves the timer alone.
+	// The first write has moved the deadline without resetting the timer, which is cheaper since few requests get here.
 	if left := time.Until(r.deadline); left > 0 {
 		r.timer.Reset(left)
 		return false
@@ -157,7 +162,8 @@ func (r *request) settleIfExpired() bool {
 	return true
 }
 
-// enqueue reports whether the request is still wanted, and then counts a copy.
+// enqueue records that a copy of the request is about to be written. It reports false if the request is no longer
+// wanted.
 func (r *request) enqueue(now time.Time) bool {
 	if r.lane == attempts && r.ctx.Err() != nil {
 		r.fail(ErrLeft)
@@ -219,7 +225,7 @@ func (r *request) result() (Result, error) {
 	return Result{Answer: *r.answer, Copies: r.sends, WasResent: r.wasResent, RunID: r.runID}, nil
 }
 
-// settle reports whether it is the first to end the request.
+// settle marks the request as ended, and reports false if it had ended before.
 func (r *request) settle() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -244,7 +250,7 @@ func (r *request) failure(err error) *Failure {
 	case !wire.IsRefusal(err):
 		return &Failure{Outcome: Unknown, Cause: err}
 	case r.wasResent:
-		// This must not pass for a refusal, since the first copy may still arrive.
+		// This error must not pass for a refusal, since the first copy may still arrive.
 		return &Failure{Outcome: Unknown, Cause: fmt.Errorf("no answer, and then: %v", err)}
 	default:
 		return &Failure{Outcome: Refused, Cause: err}

@@ -19,18 +19,19 @@ type source struct {
 	questions chan topology.Ask
 	ctx       context.Context
 	stop      context.CancelFunc
-	// isAsked says that an answer is due. Only the driver uses it.
+	// isAsked says that a question awaits its answer. Only the driver uses it.
 	isAsked bool
 	// open is the connection that has given the last answer, or nil.
 	open *sourceConnection
 }
 
-// sourceConnection ends with its context.
+// sourceConnection is a connection to a sentinel or a cluster node, which ends with its context.
 type sourceConnection struct {
 	link
 	ctx context.Context
 	end context.CancelFunc
-	// hasNamedPrimary says that a sentinel has answered over it, and that switches are listened for.
+	// hasNamedPrimary says that the sentinel has named its primary over this connection, and that the client listens
+	// for its failover announcements.
 	hasNamedPrimary bool
 	switches        chan struct{}
 }
@@ -67,8 +68,8 @@ func (s *source) nextEvent() topology.Event {
 	}
 }
 
-// answer asks over the open connection, and over a new one if that fails or is too slow. go-redis does
-// not notice that an unused connection has ended, so that failure says nothing about the source.
+// answer asks over the open connection, and over a new one if that fails or is too slow. go-redis does not notice that
+// an unused connection has ended, so a failure of the old connection says nothing about the source.
 func (s *source) answer(ask topology.Ask) topology.Event {
 	ctx, cancel := context.WithTimeout(s.ctx, MaxLimit)
 	defer cancel()
@@ -146,8 +147,8 @@ func (s *source) connector() *connect.Connector {
 	return s.transport.Connector
 }
 
-// awaitSwitches listens to a sentinel. If that refuses, the regular questions find a new primary. If the
-// subscription ends, so does the connection, and the next one subscribes again.
+// awaitSwitches listens for a sentinel's failover announcements. If the sentinel refuses, the regular questions find a
+// new primary. If the subscription ends, so does the connection, and the next one subscribes again.
 func (s *source) awaitSwitches(c *sourceConnection) {
 	ctx, cancel := context.WithCancel(c.ctx)
 	defer cancel()

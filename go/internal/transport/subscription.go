@@ -16,7 +16,8 @@ import (
 // subscription is the state of the waiters' channel at one primary.
 type subscription struct {
 	isListening atomic.Bool
-	// end is set while messages arrive.
+	// end cancels the subscription. It is nil unless the server has confirmed the subscription, so that messages
+	// arrive.
 	end atomic.Pointer[context.CancelCauseFunc]
 	// hasFailed says that the last try to subscribe was refused, or the last two got no answer.
 	hasFailed atomic.Bool
@@ -24,7 +25,8 @@ type subscription struct {
 	wasUsed atomic.Bool
 	// isInDoubt says that a connection has failed, so the next one may lead to another server.
 	isInDoubt atomic.Bool
-	// pause grows while the server refuses the subscription. Only the listener uses it.
+	// pause is the delay before the next try to subscribe, which grows while the server refuses. Only the listener uses
+	// it.
 	pause time.Duration
 	// wasSilent says that the last try to subscribe got no answer. Only the listener uses it.
 	wasSilent bool
@@ -36,7 +38,7 @@ type Subscriber interface {
 	// SubscriptionChanged says that a subscription has begun or ended, so messages may have been missed, or
 	// that subscribing has begun to fail.
 	SubscriptionChanged()
-	// IsWaiting reports whether the subscriptions are worth checking.
+	// IsWaiting reports whether any caller waits for a message, so that the subscriptions are worth checking.
 	IsWaiting() bool
 }
 
@@ -54,8 +56,8 @@ func (t *Transport) ListenFor(key string) bool {
 	return primary.subscription.end.Load() != nil
 }
 
-// MayQueue reports whether a waiter should join the queue of this key. The scripts skip one that nobody hears,
-// so it waits for [Transport.ListenFor] to succeed. After a failure it joins anyway, and polls.
+// MayQueue reports whether a waiter should join the queue of this key. The scripts skip a waiter whose channel has no
+// subscriber, so it waits for [Transport.ListenFor] to succeed. If subscribing fails, it joins anyway, and polls.
 func (t *Transport) MayQueue(key string) bool {
 	primary := t.directory.primaryOf(key)
 	return primary != nil && (primary.subscription.end.Load() != nil || primary.subscription.hasFailed.Load())
@@ -93,7 +95,7 @@ func (n *node) listen() {
 
 func (n *node) receive(ctx context.Context, end context.CancelCauseFunc) error {
 	t := n.transport
-	// due is nil while the server owes no answer.
+	// due tracks the answer that the server owes to a SUBSCRIBE. It is nil while none is owed.
 	due := n.expectSubscriptionReply(end)
 	defer func() { stopAwaiting(due) }()
 	messages, err := t.subscribe(ctx, t.Connector, n.address, t.Channel)
@@ -123,13 +125,13 @@ func (n *node) receive(ctx context.Context, end context.CancelCauseFunc) error {
 		}
 		nextCheck = time.Now().Add(CheckInterval)
 		if n.hasOverdue() {
-			// The check would only join a backlog.
+			// Other replies are overdue, so the check would only join a backlog.
 			continue
 		}
 		if n.subscription.wasUsed.Swap(false) || t.Subscriber.IsWaiting() {
 			n.checkSubscription()
-			// Nothing else would show that the connection has died silently. PING would need one more
-			// permission.
+			// Subscribe again, since nothing else would show that the connection has died silently. PING would need one
+			// more permission.
 			due = n.expectSubscriptionReply(end)
 			err = messages.Subscribe(ctx, t.Channel)
 		}
@@ -148,13 +150,13 @@ func (n *node) expectSubscriptionReply(end context.CancelCauseFunc) *awaitedRepl
 
 func stopAwaiting(a *awaitedReply) {
 	if a != nil {
-		// The subscription's context has the cause of an abort.
+		// Ignore the result, since the subscription's context has the cause of an abort.
 		_ = a.stop(nil)
 	}
 }
 
-// checkSubscription ends a subscription that the scripts cannot see, as after a failover behind one
-// address. The lane of renewals also checks the server's role.
+// checkSubscription ends a subscription that the scripts cannot see, as after a failover behind one address. It asks in
+// the lane of renewals, whose pipelines also check the server's role.
 func (n *node) checkSubscription() {
 	end := n.subscription.end.Load()
 	if end == nil {
@@ -169,12 +171,12 @@ func (n *node) checkSubscription() {
 	})
 }
 
-// subscribe opens a connection that lasts until the context ends.
+// subscribe subscribes to a channel over a new connection, which lasts until the context ends.
 func (t *Transport) subscribe(ctx context.Context, connector *connect.Connector, address, channel string) (*redis.PubSub, error) {
 	// go-redis logs an error unless the subscription is closed before its client.
 	link := t.newLink(context.WithoutCancel(ctx), connector, address)
 	messages := link.server.Subscribe(ctx)
-	// The subscription cannot be closed while it connects.
+	// The subscription cannot be closed while it connects, so close its socket if ctx ends meanwhile.
 	stop := context.AfterFunc(ctx, link.server.HangUp)
 	err := messages.Subscribe(ctx, channel)
 	stop()
@@ -186,9 +188,11 @@ func (t *Transport) subscribe(ctx context.Context, connector *connect.Connector,
 }
 
 const (
-	// CheckInterval: a waiter notices a dead connection within twice this time.
+	// CheckInterval is how often a subscription with waiters is checked. A waiter notices a dead connection within
+	// twice this time.
 	CheckInterval     = time.Second
 	minSubscribePause = 100 * time.Millisecond
-	// maxSubscribePause is how long waiters poll at most after their user has got its channels back.
+	// maxSubscribePause is the longest pause between two tries to subscribe. It limits how long waiters keep polling
+	// once their user has the permission for channels again.
 	maxSubscribePause = 5 * time.Second
 )

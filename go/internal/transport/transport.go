@@ -12,9 +12,9 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-// Config does not change after [New].
+// Config has the settings of a [Transport]. It does not change after [New].
 type Config struct {
-	// Addrs are one primary, nodes of a cluster, or with MasterName sentinels.
+	// Addrs has the address of one primary, those of a cluster's nodes, or those of sentinels if MasterName is set.
 	Addrs      []string
 	MasterName string
 	IsCluster  bool
@@ -23,13 +23,13 @@ type Config struct {
 	Logger                       *slog.Logger
 	AvoidsBatches                bool
 	Replicas                     int
-	// MaxConnections is for all lanes of a primary.
+	// MaxConnections limits the connections that carry attempts, releases and renewals to one primary, taken together.
 	MaxConnections int
 
 	// Channel is where the scripts publish their messages for Subscriber.
 	Channel    string
 	Subscriber Subscriber
-	// OnNewPrimary says that some keys have another primary. It must not block, or call the transport.
+	// OnNewPrimary is called when some keys have got another primary. It must not block, or call the transport.
 	OnNewPrimary func()
 	// IsInUse reports whether the client holds a lease or waits for one, and so must follow a failover.
 	IsInUse func() bool
@@ -45,13 +45,14 @@ type Transport struct {
 	requests, answers atomic.Uint64
 	isReached         atomic.Bool
 
-	// closing ends all attempts, and closed then ends all that runs in the background.
+	// closing is cancelled by EndAttempts, and ends all attempts. closed is cancelled by Close, and ends all background
+	// work.
 	closing, closed      context.Context
 	beginClose, endClose context.CancelFunc
 	tasks                task.Group
 }
 
-// New connects to nothing before the first request.
+// New returns a transport, which connects to nothing before the first request.
 func New(config Config) *Transport {
 	t := &Transport{Config: config}
 	t.closing, t.beginClose = context.WithCancel(context.Background())
@@ -66,7 +67,8 @@ type Session interface {
 	Release(ctx context.Context, body wire.Release, done func(Result, error))
 }
 
-// NewSession takes the lock's longest TTL. A primary needs neither that nor a state for each token.
+// NewSession returns the transport itself. Unlike a quorum, a primary needs neither the lock's longest TTL nor a state
+// for each lock token.
 func (t *Transport) NewSession(time.Duration) Session { return t }
 
 // Answers counts the requests that were answered, so it shows whether the servers make progress.
@@ -78,7 +80,7 @@ func (t *Transport) WasReached() bool { return t.isReached.Load() || t.Connector
 // Refresh asks the sentinels or the nodes for the primaries, in the background.
 func (t *Transport) Refresh() { t.directory.refresh() }
 
-// PrimaryOf returns an address, or nothing if no primary is known for the key.
+// PrimaryOf returns the address of the key's primary, or "" if none is known.
 func (t *Transport) PrimaryOf(key string) string {
 	if primary := t.directory.primaryOf(key); primary != nil {
 		return primary.address
@@ -103,7 +105,7 @@ func (t *Transport) Close() {
 	t.tasks.ShutAndWait()
 }
 
-// sleep ends early with Close.
+// sleep waits for span, or until the transport is closed.
 func (t *Transport) sleep(span time.Duration) {
 	select {
 	case <-t.closed.Done():
@@ -111,7 +113,7 @@ func (t *Transport) sleep(span time.Duration) {
 	}
 }
 
-// offer wakes the receiver of a channel with room for one value.
+// offer sends a value without blocking, and drops it if the channel is full.
 func offer[T any](channel chan T, value T) {
 	select {
 	case channel <- value:
@@ -119,13 +121,14 @@ func offer[T any](channel chan T, value T) {
 	}
 }
 
-// RequestLimit leaves time for further renewals after one that is not answered.
+// RequestLimit returns the time limit of a request for a lease with this TTL. It leaves time for further renewals after
+// one that is not answered.
 func RequestLimit(ttl time.Duration) time.Duration {
 	return min(max(ttl/4, 50*time.Millisecond), MaxLimit)
 }
 
 const (
-	// MaxLimit is more than any healthy server takes for a script.
+	// MaxLimit is the longest time limit of a request. It is more than any healthy server takes for a script.
 	MaxLimit = 2 * time.Second
 	// The pause before a failed release is repeated doubles from MinReleasePause to MaxReleasePause.
 	MinReleasePause = 20 * time.Millisecond

@@ -4,7 +4,8 @@ package vote
 
 import "slices"
 
-// Needed is the majority of all servers. Two disjoint majorities of the reachable ones could exist.
+// Needed returns how many votes are a majority of all servers. Counting only the reachable servers could give two
+// disjoint majorities.
 func Needed(servers int) int { return servers/2 + 1 }
 
 // State is what a server, or a majority, says about a lock's key.
@@ -13,7 +14,7 @@ type State int
 const (
 	// Pending says that an answer is still to come.
 	Pending State = iota
-	// Ours says that the key has our token.
+	// Ours says that the key has our lock token.
 	Ours
 	// Gone says that there is no key.
 	Gone
@@ -37,7 +38,7 @@ type Attempt struct {
 
 type voter struct {
 	hasVoted bool
-	// token is zero unless the server has our key.
+	// token is the fencing token that the server has granted or confirmed. It is zero unless the server has our key.
 	token             int64
 	isLost, isTaken   bool
 	mustConfirm       bool
@@ -58,7 +59,7 @@ func (v *voter) record(state State, token int64) {
 	v.isTaken = v.isTaken || state == Taken
 }
 
-// NewAttempt expects a vote of each server.
+// NewAttempt returns an attempt that expects one vote from each server.
 func NewAttempt(servers int) *Attempt { return &Attempt{voters: make([]voter, servers)} }
 
 // Vote records a server's answer to the request for the key.
@@ -74,7 +75,8 @@ func (a *Attempt) Confirmed(server int, state State, token int64) {
 	v := &a.voters[server]
 	v.openConfirmations--
 	v.record(state, token)
-	// A missing key counts as lost only if it was seen: the request that sets it may still arrive.
+	// A missing key counts as lost only if the server had it before. Otherwise the request that sets it may still
+	// arrive.
 	if state == Taken || state == Gone && v.holds() {
 		v.token = 0
 		v.isLost = true
@@ -93,12 +95,13 @@ func (a *Attempt) NextToConfirm() int {
 	return server
 }
 
-// IsInGrace reports whether a majority has granted different tokens, while a further vote could save the confirmation.
+// IsInGrace reports whether a majority has granted the key with different fencing tokens, while a further vote could
+// still make a round of confirmations unnecessary.
 func (a *Attempt) IsInGrace() bool {
 	return a.Outcome == Pending && a.confirmations == 0 && a.Grants() >= Needed(len(a.voters))
 }
 
-// EndGrace stops waiting for that vote.
+// EndGrace stops waiting for such a further vote, so that the confirmations begin; see [Attempt.IsInGrace].
 func (a *Attempt) EndGrace() {
 	a.isGraceOver = true
 	a.settle()
@@ -121,14 +124,15 @@ func (a *Attempt) settle() {
 		a.agree(needed)
 		return
 	}
-	// It fails only once no vote can change the kind of failure.
+	// The attempt fails only once no further vote can change the kind of failure.
 	open := a.count(func(v voter) bool { return !v.holds() && (v.isOpen() || v.mayConfirm()) })
 	if a.Grants()+open < needed && a.failure(0) == a.failure(open) {
 		a.Outcome = a.failure(0)
 	}
 }
 
-// failure is the outcome of a failed attempt, if so many more servers refuse.
+// failure returns the outcome of a failed attempt, [Taken] or [Unknown], assuming that moreRefusals further servers
+// refuse.
 func (a *Attempt) failure(moreRefusals int) State {
 	refusals := a.count(func(v voter) bool { return v.isTaken }) + moreRefusals
 	if len(a.voters)-refusals < Needed(len(a.voters)) {
@@ -137,7 +141,8 @@ func (a *Attempt) failure(moreRefusals int) State {
 	return Unknown
 }
 
-// agree handles a majority of grants with different tokens.
+// agree handles a majority of grants with different fencing tokens. Once the awaited answers cannot make those equal,
+// it picks one for the servers to confirm, or fails after maxConfirmations rounds.
 func (a *Attempt) agree(needed int) {
 	for !a.mayAgree(needed) {
 		if a.confirmations == maxConfirmations {
@@ -152,7 +157,7 @@ func (a *Attempt) agree(needed int) {
 	}
 }
 
-// mayAgree reports whether the answers that are awaited can still give a majority one token.
+// mayAgree reports whether the answers that are awaited can still give a majority the same fencing token.
 func (a *Attempt) mayAgree(needed int) bool {
 	if a.confirmations == 0 {
 		return !a.isGraceOver && a.having(a.commonest())+a.count(voter.isOpen) >= needed
@@ -161,7 +166,8 @@ func (a *Attempt) mayAgree(needed int) bool {
 	return a.having(a.FencingToken)+rising >= needed
 }
 
-// agreeable is the largest token that is not far ahead of what a majority can have.
+// agreeable returns the fencing token to confirm: the largest granted one that is at most maxClockDistance above what a majority
+// can have.
 func (a *Attempt) agreeable(needed int) int64 {
 	var tokens []int64
 	for _, v := range a.voters {
@@ -200,9 +206,11 @@ func Proposal(seen, clockMicros int64) int64 {
 }
 
 const (
-	// maxConfirmations rounds cover a lost reply, and a lost grant with the largest token.
+	// maxConfirmations limits the rounds of confirmations. Two cover a lost reply, and a lost grant with the largest
+	// fencing token.
 	maxConfirmations = 2
-	// maxClockDistance is an hour in microseconds. A damaged counter must not spread to the other servers.
+	// maxClockDistance is how far a fencing token may be ahead of the clock or the majority and still be adopted: an hour in
+	// microseconds. A damaged counter must not spread to the other servers.
 	maxClockDistance = 3600 * 1000 * 1000
 	// maxToken is the largest fencing token, since the numbers of Lua have 53 bits.
 	maxToken = 1<<53 - 1

@@ -9,7 +9,8 @@ type Majority struct {
 // Add records the answer of one more server.
 func (m *Majority) Add(state State) { m.counts[state]++ }
 
-// Verdict is [Pending] while further answers can decide whether the lease is held.
+// Verdict returns what the servers say together. It is [Pending] while further answers can decide whether the lease is
+// held.
 func (m *Majority) Verdict() State {
 	needed := Needed(m.Servers)
 	spare := m.Servers - needed
@@ -44,12 +45,12 @@ type Placement struct {
 // Moment orders the events of a [Placement].
 type Moment uint64
 
-// NewPlacement has no key yet.
+// NewPlacement returns a placement in which no server has the key yet.
 func NewPlacement(servers int) Placement {
 	return Placement{since: make([]Moment, servers), provedAt: 1, latest: 1}
 }
 
-// Now is later than all earlier events. Call it before a renewal is sent.
+// Now returns a moment that is later than all earlier events. Call it before a renewal is sent.
 func (p *Placement) Now() Moment {
 	p.latest++
 	return p.latest
@@ -62,7 +63,8 @@ func (p *Placement) Voted(server int) {
 	}
 }
 
-// Report records any other answer, and returns what that counts as.
+// Report records any answer other than a timely grant, and returns what it counts as. Our key counts as [Gone] until it
+// is proved.
 func (p *Placement) Report(server int, state State) State {
 	switch state {
 	case Ours:
@@ -84,5 +86,6 @@ func (p *Placement) Prove(sent Moment) { p.provedAt = max(p.provedAt, sent) }
 // HasKey reports whether the server had the key at its last answer.
 func (p *Placement) HasKey(server int) bool { return p.since[server] > 0 }
 
-// Counts reports whether that key is proved.
+// Counts reports whether the server's key counts towards a majority: the server has had it since a majority last proved
+// the lease.
 func (p *Placement) Counts(server int) bool { return p.HasKey(server) && p.since[server] <= p.provedAt }

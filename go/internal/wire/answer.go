@@ -12,13 +12,14 @@ type Kind string
 
 // The kinds of the scripts' answers.
 const (
-	// Granted has FencingToken, and Slots for a share.
+	// Granted says that the attempt has got the lock. It sets FencingToken, and Slots for a share.
 	Granted Kind = "granted"
-	// Queued has Holder, MillisLeft, Ticket, Position, LastFencingToken and Spread.
+	// Queued says that the waiter is in the lock's queue. It sets Holder, MillisLeft, Ticket, Position,
+	// LastFencingToken and Spread.
 	Queued Kind = "queued"
-	// Held has Holder, and MillisLeft after an attempt.
+	// Held says that the key has another value. It sets Holder, and after an attempt also MillisLeft.
 	Held Kind = "held"
-	// WrongType has Type.
+	// WrongType says that the lock's key holds no string. It sets Type.
 	WrongType Kind = "type"
 	// More says that the script has removed many dead waiters, and must be asked again.
 	More Kind = "more"
@@ -26,12 +27,13 @@ const (
 	BadFence Kind = "fault"
 	BadQueue Kind = "queue fault"
 	Renewed  Kind = "renewed"
-	// Gone answers a renewal, and Free a release or a resumption.
+	// Gone and Free say that the key does not exist, or that its group lacks this share. Gone answers a renewal, and
+	// Free a release or a resumption.
 	Gone            Kind = "gone"
 	Free            Kind = "free"
 	Released        Kind = "released"
 	AlreadyReleased Kind = "already"
-	// Inspected has Inspection.
+	// Inspected answers an [Inspect]. It sets Inspection.
 	Inspected Kind = "inspected"
 
 	shared Kind = "shared"
@@ -53,15 +55,15 @@ type Answer struct {
 
 	// Holder is the value at the lock's key, and may be a secret; see [HolderOf].
 	Holder string
-	// MillisLeft is negative if the key has no TTL.
+	// MillisLeft is the remaining TTL of the lock's key. It is negative if the key has no TTL.
 	MillisLeft int64
-	// Type is that of the lock's key, which is no string.
+	// Type is the Redis type of the lock's key, if that is no string.
 	Type string
 
 	Ticket Ticket
 	// Position counts the waiters ahead.
 	Position int64
-	// LastFencingToken is zero if the server has none.
+	// LastFencingToken is the fencing token of the lock's last grant, or zero if the server has none.
 	LastFencingToken int64
 	// Spread is the mean head start at an overloaded lock, and otherwise zero.
 	Spread time.Duration
@@ -74,7 +76,7 @@ type Answer struct {
 	// Ballot is set only for a [Checked].
 	Ballot *Ballot
 
-	// refusal has the server's words for one lock of a script that has gone on with the others.
+	// refusal is the server's error text for one lock of a batch, whose script has gone on with the other locks.
 	refusal string
 }
 
@@ -105,7 +107,7 @@ func Decode(request Request, number string, reply any) (Answer, error) {
 	return readAnswer(fields[1:]), nil
 }
 
-// readAnswer takes the fields that follow the request number.
+// readAnswer decodes the fields that follow the request number in a reply.
 func readAnswer(fields replyFields) Answer {
 	answer := Answer{Kind: Kind(fields.Text(0))}
 	switch answer.Kind {

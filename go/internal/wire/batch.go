@@ -12,12 +12,13 @@ type BatchKind struct {
 	script    *Script
 	ttl       time.Duration
 	withFence bool
-	// entryEnd follows the token in a queue entry.
+	// entryEnd is the part of a queue entry that follows the lock token.
 	entryEnd       string
 	otherLibraries bool
 }
 
-// BatchKindOf reports false if the request needs a script of its own.
+// BatchKindOf returns the kind of batch that a request can join. It reports false if the request needs a script of its
+// own.
 func BatchKindOf(request Request) (kind BatchKind, canBatch bool) {
 	switch r := request.(type) {
 	case Acquire:
@@ -43,10 +44,10 @@ func (b Batch) kind() BatchKind {
 	return kind
 }
 
-// Script is the one that serves all members.
+// Script returns the script that serves all members of the batch.
 func (b Batch) Script() *Script { return b.kind().script }
 
-// Encode returns the call of that script.
+// Encode returns the one script call for the whole batch.
 func (b Batch) Encode() Call {
 	kind := b.kind()
 	if kind.script == RenewScript {
@@ -135,5 +136,5 @@ func (b Batch) Decode(number string, reply any) ([]*Answer, error) {
 	return answers, nil
 }
 
-// MaxBatch keeps a script well below a millisecond.
+// MaxBatch is the most requests in one batch. It keeps a script well below a millisecond.
 const MaxBatch = 64

@@ -9,7 +9,7 @@ import (
 	"example.com/tenure/internal/clock"
 )
 
-// The steps of a [Checked].
+// The scripts that a [Checked] can run.
 var (
 	CheckedAcquire = embedded("checked_acquire", Script{CanProve: true})
 	CheckedConfirm = embedded("checked_confirm", Script{})
@@ -29,7 +29,7 @@ type Checked struct {
 	MaxTTL    time.Duration
 	Database  int
 	IsDurable bool
-	// SentAt lets a closed server wait by the client's clock too.
+	// SentAt is when the client sent the request. It lets a closed server time its closure by the client's clock too.
 	SentAt time.Time
 }
 
@@ -37,11 +37,12 @@ type Checked struct {
 type Ballot struct {
 	Marker    Marker
 	ClosedFor time.Duration
-	// Clock is the server's, in microseconds. Only an acquisition reports it.
+	// Clock is the server's time in microseconds. Only an acquisition reports it.
 	Clock int64
 }
 
-// Marker is the result of the check. Any other than these says that the marker's key is unusable.
+// Marker is the result of checking a server's marker. Any value but the constants below says that the marker's key is
+// unusable.
 type Marker string
 
 // Only an eligible server votes.
@@ -75,7 +76,7 @@ func (c Checked) Encode(proves bool) Call {
 	return newCall(c.Step, append(keys, markerReceiptKey, MarkerKey), args...)
 }
 
-// decode reports a confirmation as [Granted].
+// decode reads the reply to a checked request, with its [Ballot]. It reports a successful confirmation as [Granted].
 func (c Checked) decode(number string, fields replyFields) (Answer, error) {
 	end := len(fields) - 2
 	if end < 2 || fields[0] != number {
@@ -96,7 +97,7 @@ func (c Checked) decode(number string, fields replyFields) (Answer, error) {
 	return answer, nil
 }
 
-// WithNewSecret returns the token for another round of votes. It keeps the label, and the mark of a candidate.
+// WithNewSecret returns the lock token for another round of votes. It keeps the label, and the mark of a candidate.
 func WithNewSecret(token string) string {
 	const random = secretDigits - len(candidate)
 	return randomHex(random) + token[random:]
@@ -105,9 +106,10 @@ func WithNewSecret(token string) string {
 func digits(number int64) string { return strconv.FormatInt(number, 10) }
 
 const (
-	// MarkerKey shows whether a server may have lost locks.
+	// MarkerKey is the key of a server's marker, which shows whether the server may have lost locks.
 	MarkerKey        = "tenure:marker"
 	markerReceiptKey = "tenure:{tenure:marker}:receipt"
-	// voteRetention covers a proposal that is an hour behind the server's clock.
+	// voteRetention is the retention of fence keys on a quorum. The extra hour covers a proposed fencing token that is
+	// an hour behind the server's clock.
 	voteRetention = FenceRetention + time.Hour
 )

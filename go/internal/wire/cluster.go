@@ -11,7 +11,7 @@ import (
 // SlotRange is an element of the reply to CLUSTER SLOTS.
 type SlotRange struct {
 	First, Last int
-	// Nodes begins with the primary.
+	// Nodes are the servers of these slots, with the primary first.
 	Nodes []Node
 }
 
@@ -41,13 +41,14 @@ func ReadSlots(reply any, origin string) []SlotRange {
 func readNode(fields replyFields, origin string) Node {
 	host := fields.Text(0)
 	if at := slices.Index(fields, "ip"); host == "?" && at > 0 {
-		// It should announce a host name, and has none.
+		// The node is set to announce a host name and has none, so use its IP address.
 		host = fields.Text(at + 1)
 	}
 	return Node{Address: nodeAddress(host, fields.Text(1), origin), ID: fields.Text(2)}
 }
 
-// nodeAddress completes an address with that of the node that has named it.
+// nodeAddress joins a node's host and port. It takes a missing or unusable part from origin, the address of the node
+// that has named it.
 func nodeAddress(host, port, origin string) string {
 	originHost, originPort, _ := net.SplitHostPort(origin)
 	// A cluster in a container may know itself only by loopback.

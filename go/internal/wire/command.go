@@ -23,7 +23,7 @@ func Hello(key string) Command {
 	}}
 }
 
-// Exists asks for a lock's key. The answer is [Free] or [Done].
+// Exists asks whether a lock's key exists. The answer is [Free] if it does not, and otherwise [Done].
 func Exists(key string) Command {
 	return Command{key: key, words: []string{"exists", key}, read: func(reply any) Answer {
 		if reply == int64(0) {
@@ -33,13 +33,15 @@ func Exists(key string) Command {
 	}}
 }
 
-// TrackingOff changes nothing, and proxies refuse it. The answer is [Done].
+// TrackingOff is CLIENT TRACKING OFF, which detects proxies: they refuse it, and on a server it changes nothing. The
+// answer is [Done].
 func TrackingOff(key string) Command {
 	read := func(any) Answer { return Answer{Kind: Done} }
 	return Command{key: key, words: []string{"client", "tracking", "off"}, read: read}
 }
 
-// CountSubscribers has no key. The answer is [NoSubscriber] or [Done].
+// CountSubscribers asks whether a channel has a subscriber. The command has no key, and the answer is [NoSubscriber] or
+// [Done].
 func CountSubscribers(channel string) Command {
 	return Command{words: []string{"pubsub", "numsub", channel}, read: func(reply any) Answer {
 		if flatten(reply).Text(1) == "0" {
@@ -51,14 +53,14 @@ func CountSubscribers(channel string) Command {
 
 // Greeting is what a server says about itself in reply to HELLO.
 type Greeting struct {
-	// HasMode is false if the server lacks that command.
+	// HasMode says that the reply has named the server's mode. It is false if the server lacks HELLO.
 	HasMode      bool
 	IsStandalone bool
 	IsSentinel   bool
 	IsReplica    bool
 }
 
-// ReadGreeting returns the zero value for anything but a reply to HELLO.
+// ReadGreeting decodes a reply to HELLO. It returns the zero value for anything else.
 func ReadGreeting(reply any) Greeting {
 	mode := field(reply, "mode")
 	role := field(reply, "role")

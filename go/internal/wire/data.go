@@ -21,7 +21,7 @@ var ErrLargeReply = Rejection(fmt.Sprintf("the reply exceeds %d MiB; read a part
 // Measure sets the call's size, and refuses one beyond [MaxDataSize]. It marshals the user's own types, so
 // all copies have the same bytes.
 func (c *GuardedCall) Measure() error {
-	// Enough for a number, or for the framing of a text.
+	// perWord is the allowance in bytes for each key or argument: enough for a number, or for the framing of a string.
 	const perWord = 16
 	c.Size = perWord * (len(c.Keys) + len(c.MoreArgs))
 	for _, key := range c.Keys {
@@ -59,7 +59,8 @@ func IsPassingRefusal(err error) bool {
 	return IsRefusal(err) && IsReadOnly(err) || hasCode(err, "MOVED", "CLUSTERDOWN", "MASTERDOWN", "LOADING", "BUSY")
 }
 
-// PrecedesWrites reports whether this error of [ReadGuardedError] shows that its copy has written nothing.
+// PrecedesWrites reports whether an error from [ReadGuardedError] proves that this copy of the call has written
+// nothing.
 func PrecedesWrites(err error) bool {
 	if errors.As(err, new(Rejection)) || errors.As(err, new(MissingGrant)) || errors.As(err, new(Migrating)) {
 		return true

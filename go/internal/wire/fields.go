@@ -8,7 +8,7 @@ import (
 // replyFields are the values of a reply, without its nesting.
 type replyFields []string
 
-// flatten takes a reply of go-redis.
+// flatten turns a nested reply of go-redis into a flat list of strings.
 func flatten(reply any) replyFields {
 	list, _ := reply.([]any)
 	return appendFields(make(replyFields, 0, max(1, len(list))), reply)
@@ -28,7 +28,7 @@ func appendFields(fields replyFields, reply any) replyFields {
 	}
 }
 
-// Text is empty if the field is missing.
+// Text returns field i, or "" if it is missing.
 func (f replyFields) Text(i int) string {
 	if i < 0 || i >= len(f) {
 		return ""
@@ -36,7 +36,7 @@ func (f replyFields) Text(i int) string {
 	return f[i]
 }
 
-// Number is zero if the field is none.
+// Number returns field i as an integer, or zero if it is missing or no integer.
 func (f replyFields) Number(i int) int64 { return parseNumber(f.Text(i)) }
 
 func parseNumber(text string) int64 {

@@ -18,21 +18,22 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// GrantID is what the server of guarded data checks a lease by.
+// GrantID identifies a grant to the server or database of guarded data.
 type GrantID struct {
 	key string
-	// Holder stands for the secret lock token in traces, logs and tables.
+	// Holder is the SHA-1 of the lock token, which stands for that secret in traces, logs and tables.
 	Holder       string
 	FencingToken int64
 }
 
-// NewGrantID digests the token.
+// NewGrantID returns the ID of a grant, which has only a digest of the lock token.
 func NewGrantID(key, token string, fencingToken int64) GrantID {
 	digest := sha1.Sum([]byte(token))
 	return GrantID{key: key, Holder: hex.EncodeToString(digest[:]), FencingToken: fencingToken}
 }
 
-// RowName stands for the key in tenure_fences, so that neither its length nor a collation matters.
+// RowName returns the name of the lock's row in tenure_fences. It is the SHA-256 of the key, so that neither the key's
+// length nor a collation matters.
 func (g GrantID) RowName() string {
 	digest := sha256.Sum256([]byte(g.key))
 	return hex.EncodeToString(digest[:])
@@ -44,9 +45,9 @@ type GuardedCall struct {
 	// GrantCount is the script's first argument, and MoreArgs are the others.
 	GrantCount string
 	MoreArgs   []any
-	// ColocatedKeys are those of the locks and of the data, which must be on one server.
+	// ColocatedKeys are the keys of the locks and then of the data, which must all be on one server.
 	ColocatedKeys []string
-	// Receipt is empty for a read.
+	// Receipt is the key of a commit's receipt. It is empty for a read.
 	Receipt TouchReceipt
 	// Size is the approximate number of bytes, once [GuardedCall.Measure] has run.
 	Size int
@@ -54,7 +55,8 @@ type GuardedCall struct {
 	names []string
 }
 
-// NewGuardedRead checks the form of the commands. The reply is that of a single command, or a list for several.
+// NewGuardedRead builds the call for these reads, and checks their form. The reply is that of a single command, or a
+// list for several.
 func NewGuardedRead(grants []GrantID, commands [][]any) (*GuardedCall, error) {
 	if len(commands) == 0 {
 		return nil, errors.New("the read is empty; give it at least one command")
@@ -62,7 +64,7 @@ func NewGuardedRead(grants []GrantID, commands [][]any) (*GuardedCall, error) {
 	return newGuardedCall(grants, commands, 0)
 }
 
-// NewGuardedCommit checks the form of the commands, and adds a receipt.
+// NewGuardedCommit builds the call for these writes, checks their form, and adds a receipt.
 func NewGuardedCommit(grants []GrantID, commands [][]any) (*GuardedCall, error) {
 	if len(commands) == 0 {
 		return nil, errors.New("the commit is empty; queue its commands on the function's argument")
@@ -76,7 +78,7 @@ func NewGuardedCommit(grants []GrantID, commands [][]any) (*GuardedCall, error) 
 	return call, nil
 }
 
-// IsCommit is false for a read.
+// IsCommit reports whether the call is a commit, and not a read.
 func (c *GuardedCall) IsCommit() bool { return c.Receipt != "" }
 
 // TouchReceipt writes to the receipt with this key, so that a WAIT behind it also covers the commit. The
@@ -132,10 +134,11 @@ func wordAt(words []any, i int) (word string, isText bool) {
 	return word, isText
 }
 
-// ReadGuardedError recognizes a [Rejection], a [MissingGrant] and [Migrating], after which nothing has run.
+// ReadGuardedError converts the error of a guarded call to a [Rejection], a [MissingGrant] or [Migrating] where one
+// applies. After those, nothing has run.
 func ReadGuardedError(err error) error {
 	err = WithoutFullStop(err)
-	// A hook of the user's client may have wrapped it.
+	// A hook of the user's client may have wrapped the server's error.
 	var refusal redis.Error
 	if !errors.As(err, &refusal) {
 		return err
@@ -167,7 +170,8 @@ func ReadGuardedError(err error) error {
 	}
 }
 
-// ReadOutcome judges the reply to a commit.
+// ReadOutcome returns nil if the reply says that a commit has succeeded, or else an error, such as the [Rejection] that
+// names the failed command.
 func (c *GuardedCall) ReadOutcome(outcome any) error {
 	if outcome == "" {
 		return nil
@@ -182,7 +186,8 @@ func (c *GuardedCall) ReadOutcome(outcome any) error {
 		"were not: %s", number, strings.ToUpper(c.names[number-1]), failure))
 }
 
-// Rejection says that a call cannot succeed as it is, and what it has changed.
+// Rejection is the error of a guarded call that cannot succeed as it is. Its text says what the call has changed, if
+// anything.
 type Rejection string
 
 func (r Rejection) Error() string { return string(r) }
@@ -201,12 +206,13 @@ func (m Migrating) Error() string {
 		"; if the migration is stuck, run `redis-cli --cluster fix`"
 }
 
-// maxCommands limits a call, during which the server does nothing else, not even the renewal of its lease.
+// maxCommands is the most commands in one guarded call. During a call the server does nothing else, not even renew its
+// lease.
 const maxCommands = 10_000
 
-// ReceiptTTL outlasts the default retries of the Redis clients.
+// ReceiptTTL is how long a commit's receipt is kept. It outlasts the default retries of the Redis clients.
 const ReceiptTTL = 2 * time.Minute
 
-// HashTagAdvice ends the errors about keys on several servers.
+// HashTagAdvice is the advice at the end of errors about keys on several servers.
 const HashTagAdvice = "give all keys one hash tag, as with the lock {stock:7}:lock for the data stock:7; " +
 	"adding a tag renames a lock, so if it is in use, follow docs/migrating.md#renaming-a-lock"

@@ -23,9 +23,10 @@ type Inspection struct {
 	Key Answer
 	// Fault is [BadFence], [BadQueue] or empty.
 	Fault Kind
-	// LastFencingToken is zero if the server has none.
+	// LastFencingToken is the fencing token of the lock's last grant, or zero if the server has none.
 	LastFencingToken int64
-	// SinceLastGrant is zero if that token is no plausible time.
+	// SinceLastGrant is the time since the last grant, read from its fencing token. It is zero if that token is no
+	// plausible time.
 	SinceLastGrant time.Duration
 
 	Waiting int64
@@ -38,7 +39,7 @@ type Inspection struct {
 // Waiter is an entry of the queue.
 type Waiter struct {
 	Token string
-	// WaitingFor is zero if its ticket is no plausible time.
+	// WaitingFor is the time since the waiter's ticket, or zero if the ticket is no plausible time.
 	WaitingFor time.Duration
 }
 
@@ -48,7 +49,8 @@ type Share struct {
 	MillisLeft int64
 }
 
-// decodeInspection keeps the nesting of the reply, whose lists have any length and any words.
+// decodeInspection reads the reply to an [Inspect]. It does not flatten the reply, whose lists can have any length and
+// any content.
 func decodeInspection(number string, reply any) (Answer, error) {
 	parts, _ := reply.([]any)
 	if len(parts) < 8 || parts[0] != number {
@@ -82,7 +84,8 @@ func decodeInspection(number string, reply any) (Answer, error) {
 	return Answer{Kind: Inspected, Inspection: found}, nil
 }
 
-// age is how long ago the server drew a number from its clock, or zero if the number is no such time.
+// age returns how long ago the server took a fencing token or a ticket from its clock, or zero if the value is no
+// plausible time.
 func age(drawnMicros, clockMicros int64) time.Duration {
 	if drawnMicros > clockMicros || drawnMicros < clockMicros-maxAge.Microseconds() {
 		return 0
@@ -91,8 +94,9 @@ func age(drawnMicros, clockMicros int64) time.Duration {
 }
 
 const (
-	// maxListed waiters and shares are read, so that an inspection does not block the server.
+	// maxListed is the most waiters, and the most shares, that an inspection reads, so that it does not block the
+	// server.
 	maxListed = 100
-	// A number that is older than maxAge has not come from a clock.
+	// maxAge is the largest plausible age of a fencing token or a ticket. An older value has not come from a clock.
 	maxAge = 365 * 24 * time.Hour
 )

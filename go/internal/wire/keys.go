@@ -2,7 +2,7 @@ package wire
 
 import "strings"
 
-// Keys are those that the scripts of one lock use.
+// Keys are the Redis keys that the scripts of one lock use.
 type Keys struct {
 	Lock, Fence, Queue string
 	// IsShare selects the scripts of readers and permit holders, which have one more key.
@@ -46,7 +46,8 @@ func HasHashTag(key string) bool {
 	return strings.Index(rest, "}") > 0
 }
 
-// HashedPart is what a cluster or a proxy chooses the key's server by.
+// HashedPart returns the part of a key by which a cluster or a proxy chooses its server: the hash tag, or else the
+// whole key.
 func HashedPart(key string) string {
 	if HasHashTag(key) {
 		_, key, _ = strings.Cut(key, "{")
@@ -73,7 +74,7 @@ func IsReserved(key string) bool {
 	return key == MarkerKey || key == markerReceiptKey
 }
 
-// KeySlot is the CRC16 of the cluster specification, which go-redis does not export.
+// KeySlot returns a key's cluster slot, by the CRC16 of the cluster specification, which go-redis does not export.
 func KeySlot(key string) int {
 	var sum uint16
 	for _, b := range []byte(HashedPart(key)) {

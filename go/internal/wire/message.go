@@ -6,9 +6,11 @@ import "strings"
 type MessageKind string
 
 const (
-	// HandOver has FencingToken, or zero if the waiter must confirm the grant.
+	// HandOver says that the lock was handed to the waiter. FencingToken is set, or zero if the waiter must confirm the
+	// grant.
 	HandOver MessageKind = "g"
-	// Watch makes the waiter the successor watch. It has Suspect and TTLMillis.
+	// Watch asks the waiter to make another attempt after TTLMillis. If Suspect names a client, that attempt checks on
+	// a hand-over to that client, as the waiter's successor watch.
 	Watch MessageKind = "w"
 )
 
@@ -17,12 +19,13 @@ type Message struct {
 	Kind         MessageKind
 	Token        string
 	FencingToken int64
-	// Suspect is the channel that the lock was handed to for TTLMillis.
+	// Suspect is the channel of the client that was handed the lock, and TTLMillis is the TTL of that grant. Suspect
+	// may also be a placeholder; see [Message.NamesClient].
 	Suspect   string
 	TTLMillis int64
 }
 
-// ReadMessage reads "g TOKEN NUMBER", "g TOKEN" and "w TOKEN TTL_MS CHANNEL".
+// ReadMessage parses "g TOKEN FENCING_TOKEN", "g TOKEN" and "w TOKEN TTL_MS CHANNEL".
 func ReadMessage(payload string) Message {
 	words := replyFields(strings.Fields(payload))
 	message := Message{Kind: MessageKind(words.Text(0)), Token: words.Text(1)}
@@ -36,5 +39,6 @@ func ReadMessage(payload string) Message {
 	return message
 }
 
-// NamesClient is false for a watch that only tells the waiter when to ask again.
+// NamesClient reports whether Suspect is a client's channel. Otherwise the watch only tells the waiter when to ask
+// again.
 func (m Message) NamesClient() bool { return m.Suspect != "-" && m.Suspect != "?" }

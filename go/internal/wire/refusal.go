@@ -36,7 +36,8 @@ func IsMisconfigured(err error) bool { return errors.As(err, new(Misconfigured))
 
 // IsPermanent reports whether the server will refuse the request until somebody changes a setting.
 func IsPermanent(err error) bool {
-	// The failure of a login knows more than its words: a provider may soon have another password.
+	// Let a login failure decide for itself. It knows more than its error text, such as that a credentials provider may
+	// soon have another password.
 	var login interface{ IsPermanent() bool }
 	if errors.As(err, &login) {
 		return login.IsPermanent()
@@ -49,7 +50,8 @@ func IsPermanent(err error) bool {
 	return IsMisconfigured(err) || adviceAboutScripts(err) != ""
 }
 
-// Explained returns an error as a clause, with advice if it is a refusal whose own words do not help.
+// Explained prepares an error for use inside a message: it drops a final full stop, and adds advice to refusals whose
+// own text does not help.
 func Explained(err error) error {
 	err = WithoutFullStop(err)
 	if advice := adviceAboutScripts(err); advice != "" {
@@ -105,10 +107,11 @@ func adviceAboutScripts(err error) string {
 	return ""
 }
 
-// IsReadOnly looks at the whole text, since Redis 6 begins with the script's name.
+// IsReadOnly reports whether the server has refused a write because it is a replica. It searches the whole text, since
+// Redis 6 begins with the script's name.
 func IsReadOnly(err error) bool { return strings.Contains(err.Error(), "READONLY ") }
 
-// ReadOnly is the refusal that a replica should have given.
+// ReadOnly returns a READONLY refusal for a server that was found to be a replica, but has not refused by itself.
 func ReadOnly(address string) Refusal {
 	return Refusal("READONLY " + address + " is a replica, and locks need the primary")
 }
@@ -134,8 +137,8 @@ func LacksEvalsha(err error) bool {
 	return strings.Contains(err.Error(), "'evalsha'") || strings.Contains(err.Error(), "`evalsha`")
 }
 
-// WithoutArguments shortens the error of a server that lacks a command. It quotes the arguments, such as
-// a token or a password.
+// WithoutArguments cuts the quoted arguments from the error about an unknown command, since they may include a lock
+// token or a password.
 func WithoutArguments(err error) error {
 	if errorText, _, quotes := strings.Cut(err.Error(), ", with args"); quotes && IsRefusal(err) {
 		return Refusal(errorText)

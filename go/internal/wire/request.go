@@ -10,9 +10,10 @@ import (
 type Request interface {
 	// Key is the key by which the request finds its server.
 	Key() string
-	// Script is nil for a plain command.
+	// Script returns the script to run, or nil for a plain command.
 	Script() *Script
-	// Encode lets the script check the user's permissions if proves is set; see [Script.CanProve].
+	// Encode returns the request's keys and arguments. If proves is set, the script also checks the user's permissions;
+	// see [Script.CanProve].
 	Encode(proves bool) Call
 }
 
@@ -22,20 +23,22 @@ type Acquire struct {
 	Token      string
 	TTL        time.Duration
 	WaiterInfo WaiterInfo
-	// OtherLibraries says that such clients poll for the lock, so that the queue gives them turns.
+	// OtherLibraries says that clients of other libraries poll for the lock, so that the queue gives them turns.
 	OtherLibraries bool
-	// ExpectsNoGrant is not sent. With replicas, it holds WAIT back until the answer is known to need it.
+	// ExpectsNoGrant says that the attempt will probably find the lock held. It is not sent. With replicas, it holds
+	// WAIT back until the answer is known to need it.
 	ExpectsNoGrant bool
 }
 
 // WaiterInfo is what a waiter tells the script about itself. It is empty for a single attempt.
 type WaiterInfo struct {
-	// Entry is from [NewEntry].
+	// Entry is the waiter's member in the server's queue, from [NewEntry].
 	Entry  string
 	Ticket Ticket
-	// Backdate places a waiter without a ticket so long before now.
+	// Backdate backdates a waiter that has no ticket yet: it joins the queue as if it had arrived this long ago.
 	Backdate time.Duration
-	// Suspect is the channel whose hand-over has ended without a renewal.
+	// Suspect is the channel of a client whose handed-over grant should have ended by now. If the lock is free, the
+	// script takes that client to be stopped, and removes its waiters.
 	Suspect string
 }
 
@@ -44,10 +47,11 @@ func NewEntry(token, channel string, grantTTL time.Duration) string {
 	return token + " " + channel + " " + millis(grantTTL)
 }
 
-// Ticket is a waiter's place in the queue: a time on the server's clock. It is empty for the end.
+// Ticket is a waiter's position in the queue: a time on the server's clock. With an empty ticket, a waiter joins at the
+// end.
 type Ticket string
 
-// ticketWord is the ticket, or else the backdate as negative microseconds.
+// ticketWord returns the script's argument for the position: the ticket, or else the backdate as negative microseconds.
 func (w WaiterInfo) ticketWord() string {
 	if w.Ticket != "" || w.Backdate <= 0 {
 		return string(w.Ticket)
@@ -62,7 +66,7 @@ func (a Acquire) Encode(proves bool) Call {
 		others(a.OtherLibraries), a.WaiterInfo.ticketWord(), "", a.WaiterInfo.Suspect, wordIf(proves, "prove"))
 }
 
-// Resume continues the lease of a token.
+// Resume continues the lease of a lock token.
 type Resume struct {
 	Keys
 	Token string
@@ -93,10 +97,10 @@ func (r Renew) Encode(bool) Call {
 	return Batch{r}.encodeRenewals()
 }
 
-// Release removes a token from a lock and its queue.
+// Release removes a lock token from a lock and its queue.
 type Release struct {
 	Keys
-	// Entry is empty if the token was never in the queue.
+	// Token is the lock token, and Entry its member in the queue. Entry is empty if the token was never in the queue.
 	Token, Entry string
 	// Tombstone keeps a request that arrives later from taking the lock.
 	Tombstone bool
@@ -106,7 +110,8 @@ type Release struct {
 	// OtherLibraries is as in [Acquire].
 	OtherLibraries bool
 	Timeouts       Timeouts
-	// IsOfQuorum keeps the fence key for longer. FencingToken is then that of the lease, or zero for an undo.
+	// IsOfQuorum marks a release at a server of a quorum, which keeps the fence key for longer. FencingToken is then
+	// the lease's fencing token, or zero for an undo.
 	IsOfQuorum   bool
 	FencingToken int64
 }
@@ -160,7 +165,8 @@ func wordIf(isSet bool, word string) string {
 	return ""
 }
 
-// others is empty by default, which lets the scripts find out for themselves.
+// others returns the script argument for OtherLibraries. It is empty by default, which lets the scripts find out for
+// themselves.
 func others(arePresent bool) string { return wordIf(arePresent, "yes") }
 
 func millis(span time.Duration) string { return strconv.FormatInt(span.Milliseconds(), 10) }

@@ -53,13 +53,14 @@ func embedded(name string, script Script) *Script {
 
 // Call is an encoded request or batch.
 type Call struct {
-	// script is nil for a plain command, whose words are args.
+	// script is the script to call. It is nil for a plain command, whose name and arguments are all in args.
 	script *Script
-	// args lacks the request number.
+	// keys and args are the script's KEYS and ARGV, except for the request number, which Words adds.
 	keys, args []string
 }
 
-// Words returns the command. A script repeats the request number in its reply.
+// Words returns the whole command for go-redis, with EVAL if withText is set and otherwise EVALSHA. number is the
+// request number, which a script repeats in its reply.
 func (c Call) Words(number any, withText bool) []any {
 	words := make([]any, 0, 4+len(c.keys)+len(c.args))
 	if c.script != nil {

@@ -21,14 +21,14 @@ type Health int
 const (
 	// Down is a server that has not answered for down-after-milliseconds.
 	Down Health = iota
-	// Disconnected is normal for a moment after a switch.
+	// Disconnected is a server to which the sentinel has no connection. That is normal for a moment after a failover.
 	Disconnected
 	// Up is a server that answers.
 	Up
 )
 
-// ReadPrimary reads the replies to SENTINEL MASTER and to SENTINEL GET-MASTER-ADDR-BY-NAME after it.
-// Without the first, the epoch is zero.
+// ReadPrimary reads the replies to SENTINEL MASTER and to the SENTINEL GET-MASTER-ADDR-BY-NAME that follows it. Without
+// the first reply, the epoch is zero.
 func ReadPrimary(master, hostAndPort any) (primary Monitored, epoch int64) {
 	fields := flatten(hostAndPort)
 	address := net.JoinHostPort(fields.Text(0), fields.Text(1))

@@ -7,16 +7,17 @@ import (
 
 // The statements that claim a lock's row in tenure_fences, in a transaction that is known to be one.
 const (
-	// UpsertInPostgreSQL and UpsertInSQLite take the name, the fencing token and the holder. They change
-	// no row if that has a later holder.
+	// UpsertInPostgreSQL and UpsertInSQLite claim a lock's row, and leave it unchanged if it has a later holder. Their
+	// parameters are the row's name, the fencing token and the holder.
 	UpsertInPostgreSQL = upsertStart + "($1, $2, $3, 0)" + upsertEnd
 	UpsertInSQLite     = upsertStart + "(?, ?, ?, 0)" + upsertEnd
 
-	// LockInMySQL and ReadInMySQL take the name.
+	// LockInMySQL creates or locks a lock's row, and ReadInMySQL reads it. Their parameter is the row's name.
 	LockInMySQL = "INSERT INTO tenure_fences (name, fence, holder, turn) VALUES (?, 0, '', 0) " +
 		"ON DUPLICATE KEY UPDATE turn = turn"
 	ReadInMySQL = "SELECT turn, fence, holder FROM tenure_fences WHERE name = ?"
-	// ClaimInMySQL takes the fencing token, the holder, the name, and the turn that was read.
+	// ClaimInMySQL claims the row if its version, the column turn, is unchanged. Its parameters are the fencing token,
+	// the holder, the row's name, and the turn that was read.
 	ClaimInMySQL = "UPDATE tenure_fences SET fence = ?, holder = ?, turn = turn + 1 WHERE name = ? AND turn = ?"
 
 	upsertStart = "INSERT INTO tenure_fences AS f (name, fence, holder, turn) VALUES "
@@ -24,21 +25,22 @@ const (
 		"WHERE f.fence < excluded.fence OR (f.fence = excluded.fence AND f.holder = excluded.holder)"
 )
 
-// ReadFence gives the fencing token in the grant's row.
+// ReadFence returns the statement that selects the fencing token in the grant's row.
 func (g GrantID) ReadFence() string {
 	return fmt.Sprintf("SELECT fence FROM tenure_fences WHERE name = '%s'", g.RowName())
 }
 
-// Reset is for an operator, if the grant's row has this token from a wrong clock.
+// Reset returns the statement with which an operator clears the grant's row, if that has this fencing token from a
+// wrong clock.
 func (g GrantID) Reset(token int64) string {
 	return fmt.Sprintf("UPDATE tenure_fences SET fence = 0, turn = turn + 1 WHERE name = '%s' AND fence = %d",
 		g.RowName(), token)
 }
 
-// The remaining statements are for a user's function, and are those of crates/tenure/src/guarded. Each
-// SELECT gives the negative token of a later holder, or else the nonce plus a number.
+// The remaining statements run through a user's Query function, and match those of crates/tenure/src/guarded. Each
+// SELECT gives the negated fencing token of a later holder, or else a random nonce plus its result.
 
-// Upsert locks the rows, and claims those that have no later holder.
+// Upsert returns the statement that locks the grants' rows, and claims those that have no later holder.
 func Upsert(grants []GrantID) string {
 	var rows []string
 	for _, g := range grants {
@@ -47,7 +49,8 @@ func Upsert(grants []GrantID) string {
 	return upsertStart + strings.Join(rows, ", ") + upsertEnd
 }
 
-// LockRowsInMySQL changes no row, since a write would show the current row even to an old snapshot.
+// LockRowsInMySQL returns the statement that creates or locks the grants' rows. It changes no existing row, since a
+// write would show the current row even to an old snapshot.
 func LockRowsInMySQL(grants []GrantID) string {
 	var rows []string
 	for _, g := range grants {
@@ -57,45 +60,49 @@ func LockRowsInMySQL(grants []GrantID) string {
 		" ON DUPLICATE KEY UPDATE turn = turn"
 }
 
-// ReadTurn gives the row's turn in the snapshot, or -1.
+// ReadTurn returns the statement that selects the row's version, the column turn, from the snapshot. The result is -1
+// without a row.
 func (g GrantID) ReadTurn(nonce int64) string { return g.selectNumber(nonce, "turn", -1, g.source()) }
 
-// ReadStamp gives [StartStamp] or [IDStamp]. It names the row, so that a sharded database asks the server that
-// will give the verdict.
+// ReadStamp returns the statement that selects the transaction's stamp, [StartStamp] or [IDStamp]. It names the row, so
+// that a sharded database asks the server that will give the verdict.
 func (g GrantID) ReadStamp(nonce int64, stamp string) string {
-	// A pooler may send a plain read to a standby, whose transaction has another stamp. No fence is negative, so
-	// this locks no row for which the write could wait, if the function uses two connections.
+	// Use a locking read: a pooler may send a plain read to a standby, whose transaction has another stamp. No fence is
+	// negative, so this locks no row for which the write could wait, if the user's function uses two connections.
 	lockingRead := fmt.Sprintf("SELECT 1 FROM %s AND fence < 0 FOR UPDATE SKIP LOCKED", g.source())
 	return fmt.Sprintf("SELECT %d + %s AS tenure FROM (SELECT COUNT(*) FROM (%s) g) f", nonce, stamp, lockingRead)
 }
 
-// Probe is a write that [RollBackProbe] must undo. Its result differs from that of a claim.
+// Probe returns a write that [RollBackProbe] must undo, which proves that a transaction is open. It adds 2 to turn, so
+// that its result differs from that of a claim.
 func (g GrantID) Probe() string {
 	return fmt.Sprintf("UPDATE tenure_fences SET turn = turn + 2 WHERE name = '%s'", g.RowName())
 }
 
-// Claim changes the row only if the snapshot has its current version.
+// Claim returns the statement that stores the grant in its row, only if the snapshot had the row's current version.
 func (g GrantID) Claim(seenTurn int64) string {
 	return fmt.Sprintf("UPDATE tenure_fences SET fence = %d, holder = '%s', turn = turn + 1 WHERE name = '%s' AND turn = %d",
 		g.FencingToken, g.Holder, g.RowName(), seenTurn)
 }
 
-// VerdictInPostgreSQL gives [Fenced] if the stamp still has the value that was seen, or else [NoTransaction].
+// VerdictInPostgreSQL returns the fence's final SELECT. That gives [Fenced] if the row has this grant and the
+// transaction's stamp is still the one that was seen, or else [NoTransaction].
 func (g GrantID) VerdictInPostgreSQL(nonce int64, stamp string, seen int64) string {
-	// The row may be from an earlier fence of this holder, if the function has hidden an error of the write.
-	// Waiting for it could mean waiting for the function's own pool.
+	// Skip the row if another transaction has locked it. It may be from an earlier fence of this holder, if the user's
+	// function has hidden an error of the write. Waiting for it could mean waiting for the function's own pool.
 	locked := fmt.Sprintf("(SELECT fence, holder FROM %s FOR UPDATE SKIP LOCKED) f", g.source())
 	cases := fmt.Sprintf("WHEN fence = %d AND %s = %d THEN %d", g.FencingToken, stamp, seen, Fenced)
 	return g.selectVerdict(nonce, cases, NoTransaction, locked)
 }
 
-// VerdictInSQLite gives [Fenced] or [NoTransaction].
+// VerdictInSQLite returns the fence's final SELECT, which gives [Fenced] or [NoTransaction].
 func (g GrantID) VerdictInSQLite(nonce int64) string {
 	cases := fmt.Sprintf("WHEN fence = %d THEN %d", g.FencingToken, Fenced)
 	return g.selectVerdict(nonce, cases, NoTransaction, g.source())
 }
 
-// VerdictInMySQL may also give [OldSnapshot]. The row must meet the condition, which may be empty.
+// VerdictInMySQL returns the fence's final SELECT, which gives [Fenced], [NoTransaction] or [OldSnapshot]. For Fenced,
+// the row must also meet the condition, which may be empty.
 func (g GrantID) VerdictInMySQL(nonce, seenTurn int64, condition string) string {
 	cases := fmt.Sprintf("WHEN turn = %d THEN %d WHEN turn = %d AND fence = %d%s THEN %d",
 		seenTurn, OldSnapshot, seenTurn+1, g.FencingToken, condition, Fenced)
@@ -114,22 +121,23 @@ func (g GrantID) selectNumber(nonce int64, value string, withoutRow int64, sourc
 		g.FencingToken, g.Holder, nonce, value, nonce+withoutRow, source)
 }
 
-// The verdicts.
+// The results of a fence's final SELECT, after the nonce is subtracted.
 const (
 	Fenced        = 0
 	NoTransaction = -1
 	OldSnapshot   = -2
 )
 
-// The stamps of a transaction on PostgreSQL, modulo the 2^40 that an answer has room for.
+// The SQL expressions that identify a transaction on PostgreSQL, modulo the 2^40 that an answer has room for.
 const (
-	// StartStamp is its start in microseconds. It is NoStamp until the clock has moved on, since the next
-	// transaction could have the same.
+	// StartStamp is the transaction's start in microseconds. It is NoStamp until the clock has moved on, since the next
+	// transaction could have the same start.
 	StartStamp = "CASE WHEN clock_timestamp() = CURRENT_TIMESTAMP THEN -1 ELSE " +
 		"MOD(CAST(EXTRACT(EPOCH FROM CURRENT_TIMESTAMP) * 1000000 AS BIGINT), 1099511627776) END"
 	NoStamp = -1
 
-	// IDStamp is for such a coarse clock. Not every database with PostgreSQL's protocol has it.
+	// IDStamp is the transaction's ID, for a clock that is too coarse for StartStamp. Not every database with
+	// PostgreSQL's protocol has it.
 	IDStamp = "MOD(txid_current(), 1099511627776)"
 )
 
@@ -143,6 +151,7 @@ const (
 	FailsInMySQL  = "SET TRANSACTION READ WRITE"
 	FailsInSQLite = "PRAGMA temp.synchronous = OFF"
 
-	// FollowsTheClaim is a condition for MySQL, where BEGIN and COMMIT set this count to zero.
+	// FollowsTheClaim is a condition for MySQL that the previous statement was the claim. A BEGIN or COMMIT in between
+	// would set ROW_COUNT() to zero.
 	FollowsTheClaim = " AND ROW_COUNT() <> 0"
 )
