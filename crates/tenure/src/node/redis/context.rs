@@ -10,7 +10,7 @@ pub(super) struct NodeContext {
     pub(super) timers: Rc<Timers>,
     pub(super) credentials: Rc<CredentialThread>,
     pub(super) sharding: Sharding,
-    /// The node is one of several that vote, so it must be one server.
+    /// Whether the node is a member of a quorum, and so must be a single server.
     pub(super) is_vote: bool,
     is_cluster: Cell<bool>,
 }
@@ -30,7 +30,7 @@ impl NodeContext {
         self.is_cluster.get()
     }
 
-    /// Records that the servers are a cluster. That never ends.
+    /// Records that the servers form a cluster. This is never undone.
     pub(super) fn learn_cluster(&self) {
         self.is_cluster.set(true);
         self.sharding.discover();

@@ -30,7 +30,7 @@ pub(super) fn of_reply(node: &Arc<str>, address: &ServerAddress, error_text: &st
     let (kind, effect) = classify(error_text);
     let mut error = match kind {
         NodeErrorKind::ReadOnly => of_replica(node, address),
-        // The login of this connection has ended.
+        // The address has a login, so `NOAUTH` means that this connection's login has ended.
         NodeErrorKind::PasswordMissing if address.login.is_some() => {
             NodeError::new(node, NodeErrorKind::Denied)
         }
@@ -41,11 +41,12 @@ pub(super) fn of_reply(node: &Arc<str>, address: &ServerAddress, error_text: &st
     if effect == Effect::Possible || is_midway {
         error = error.maybe_applied();
     }
-    // There may soon be other credentials.
+    // The source may soon give other credentials.
     if error.kind() == NodeErrorKind::Denied && address.changing_login().is_some() {
         error = error.remedied_by(Remedy::NewCredentials);
     }
-    // A node of a cluster that is down works itself, and may have other locks.
+    // A node that reports its cluster as down still works itself, and may have other locks, so keep
+    // the connection.
     if kind == NodeErrorKind::Down && first_word(error_text) != "MASTERDOWN" {
         error = error.remedied_by(Remedy::Wait);
     }
@@ -68,7 +69,8 @@ const KEY_ADVICE: &str =
 const PROTECTED_MODE_ADVICE: &str = "give it a password, and put that before the host \
                                      (user:password@host), or use ?password_file=/path";
 
-/// Refusals of scripts whose own words do not help: a part of those, the cause, and the advice.
+/// Refusals of scripts whose error text does not help the user. Each entry has a part of that text,
+/// the cause to report, and the advice.
 const SCRIPT_REFUSALS: [(&str, &str, &str); 3] = [
     // The server does not name the command. Of ours, only TIME is known to be refused.
     (
@@ -89,8 +91,8 @@ const SCRIPT_REFUSALS: [(&str, &str, &str); 3] = [
     ),
 ];
 
-/// Converts the error reply to a login. An unknown one may pass, since services have their own words
-/// for an outage of whatever checks their logins.
+/// Converts the error reply to a login. An unknown error counts as transient, since each service
+/// has its own error text for an outage of its login checks.
 pub(super) fn of_login(node: &Arc<str>, address: &ServerAddress, error_text: &str) -> NodeError {
     if !is_unknown(error_text) {
         return of_reply(node, address, error_text);
@@ -101,7 +103,7 @@ pub(super) fn of_login(node: &Arc<str>, address: &ServerAddress, error_text: &st
         .with_source(shortened(&address.blot_out(error_text)))
 }
 
-/// Whether nothing is known about the cause of an error.
+/// Whether this error text matches no known error.
 pub(super) fn is_unknown(error_text: &str) -> bool {
     classify_known(error_text).is_none() && !is_login_outage(error_text)
 }
@@ -119,7 +121,8 @@ fn is_login_outage(error_text: &str) -> bool {
     BEGINNINGS.iter().any(|beginning| error_text.starts_with(beginning))
 }
 
-/// The error of a server that is a replica. Only a user who wrote its address can write another.
+/// Returns the error for a server that is a replica. Its advice depends on who supplied the
+/// address, since only an address that the user wrote can be corrected.
 pub(super) fn of_replica(node: &Arc<str>, address: &ServerAddress) -> NodeError {
     let error = NodeError::new(node, NodeErrorKind::ReadOnly);
     match address.origin.as_ref().map(|origin| origin.source) {
@@ -142,14 +145,14 @@ pub(super) fn is_of_replica(error: &NodeError) -> bool {
 /// Whether the server does not have the script in its cache.
 ///
 /// Any text may follow the code, since Redis and Valkey differ. Older versions of Kvrocks put `ERR`
-/// before the code, and only their exact words count.
+/// before the code, and only their exact error text counts.
 pub(super) fn is_noscript(error_text: &str) -> bool {
     first_word(error_text) == "NOSCRIPT"
         || error_text.starts_with("ERR NOSCRIPT No matching script")
 }
 
 /// Whether `EVAL` may succeed after this error of `EVALSHA`. A user's Redis client may have put its
-/// own words before those of an unknown command.
+/// own prefix before the error text of an unknown command.
 pub(crate) fn lacks_script(error_text: &str) -> bool {
     let lower = error_text.to_ascii_lowercase();
     let is_about_command = lower.starts_with("noperm") || lower.contains("unknown ");
@@ -191,11 +194,12 @@ pub(super) fn refuses(error_text: &str, command: &str) -> bool {
     is_named('\'') || is_named('`')
 }
 
-/// Whether a service refuses a script because it sends messages. Our scripts do not fail if they
-/// must not send any, so only a check of their text causes such an error.
+/// Whether a service refuses a script because it publishes messages. Our scripts do not fail when
+/// publishing is denied, so only a service that inspects their text causes such an error.
 ///
-/// `inputs` are the names that the server may repeat: the user, the key, and the token. No word in
-/// them counts, since a script without messages removes the waiters of other clients.
+/// `inputs` are the names that the server may repeat: the user, the key, and the lock token.
+/// Matches inside them are ignored, since a false match would make the link use scripts that do not
+/// publish, and those remove the waiters of other clients.
 pub(super) fn refuses_messages(error_text: &str, inputs: &[&[u8]]) -> bool {
     let mut error_text = without_arguments(error_text).to_owned();
     for input in inputs.iter().filter_map(|input| std::str::from_utf8(input).ok()) {
@@ -229,7 +233,8 @@ enum Effect {
     Possible,
 }
 
-/// The kind of an error reply decides whether it passes with time; an unknown one does not.
+/// Returns an error reply's kind, which decides whether it is transient, and its effect. An unknown
+/// error is not transient, and may have written.
 fn classify(error_text: &str) -> (NodeErrorKind, Effect) {
     classify_known(error_text).unwrap_or((NodeErrorKind::Refused, Effect::Possible))
 }
@@ -250,7 +255,8 @@ fn classify_known(error_text: &str) -> Option<(NodeErrorKind, Effect)> {
     Some((*kind, *effect))
 }
 
-/// The codes by which a server refuses a whole command, or the first write of a script.
+/// Returns the kind for an error code by which a server refuses a whole command, or the first write
+/// of a script.
 fn kind_of_code(code: &str) -> Option<NodeErrorKind> {
     use NodeErrorKind as Kind;
     Some(match code {
@@ -311,8 +317,8 @@ const TEXTS: &[(&str, NodeErrorKind, Effect)] = {
         ("no upstream host", Kind::Unreachable, Effect::None),
         ("upstream failure", Kind::Disconnected, Effect::Possible),
         ("upstream protocol error", Kind::Disconnected, Effect::Possible),
-        // twemproxy sends the `strerror` of its connection to the server, as glibc or musl words
-        // it. Only a refusal proves that the connection was never open.
+        // twemproxy sends the `strerror` of its connection to the server, in the wording of glibc
+        // or musl. Only a refusal proves that the connection was never open.
         ("connection refused", Kind::Unreachable, Effect::None),
         ("connection timed out", Kind::TimedOut, Effect::Possible),
         ("operation timed out", Kind::TimedOut, Effect::Possible),
@@ -330,7 +336,9 @@ const TEXTS: &[(&str, NodeErrorKind, Effect)] = {
     ]
 };
 
-/// Redis 6 reports an error inside a script as `ERR Error running script (call to f_…):
+/// Removes the script location that Redis 6 puts before an error, as in `ERR Error running script
+/// (call to f_…): @user_script:3: @user_script: 3: -READONLY …`. Returns the failed command's error
+/// text.
 /// @user_script:3: @user_script: 3: -READONLY …`. Returns the failed command's error text.
 fn without_place(error_text: &str) -> &str {
     let inner =
@@ -342,12 +350,14 @@ fn first_word(error_text: &str) -> &str {
     error_text.split_ascii_whitespace().next().unwrap_or_default()
 }
 
-/// Removes the repeated arguments, which may contain a whole script.
+/// Removes the arguments that the server has echoed in its error text, which may contain a whole
+/// script.
 fn without_arguments(error_text: &str) -> &str {
     error_text.split(", with args").next().unwrap_or(error_text)
 }
 
-/// The server's own error text, of limited length and ready for advice to follow.
+/// Returns the server's error text, limited in length and without its full stop, so that advice can
+/// follow.
 fn shortened(error_text: &str) -> String {
     Shown::new(without_full_stop(without_arguments(error_text))).to_string()
 }

@@ -1,4 +1,5 @@
-//! A link as the engine sees it, with the waiters and watches that depend on it.
+//! A link (the reconnecting connection to one server) as the engine sees it, with the waiters and
+//! watches that depend on it.
 
 use std::{
     cell::{Cell, RefCell},
@@ -38,7 +39,8 @@ pub(super) struct LinkHandle {
     pub(super) id: LinkId,
     pub(super) server: Server,
     pub(super) context: Rc<NodeContext>,
-    /// The connections for data to the same server, which end with the link's own.
+    /// The connections for guarded calls to the same server. They are closed when the link
+    /// reconnects or is retired.
     pub(super) data: Rc<DataPool>,
     link: RefCell<Link>,
     /// Wakes the link's task after a command. `None` while that task runs.
@@ -55,8 +57,8 @@ pub(super) struct LinkHandle {
 }
 
 impl LinkHandle {
-    /// Creates a link without a connection. `is_acknowledged`: it carries the ops that replicas must
-    /// acknowledge.
+    /// Creates a link without a connection. `is_acknowledged` says whether the link carries the ops
+    /// that replicas must acknowledge.
     pub(super) fn new(
         id: LinkId,
         server: Server,
@@ -107,7 +109,8 @@ impl LinkHandle {
         read(&self.link.borrow())
     }
 
-    /// Advances the link. Only its task calls this, and reads the events afterwards.
+    /// Runs `step` on the link without waking its task. Only that task calls this, and reads the
+    /// link's events afterwards.
     pub(super) fn drive<T>(&self, step: impl FnOnce(&mut Link) -> T) -> T {
         step(&mut self.link.borrow_mut())
     }
@@ -129,8 +132,9 @@ impl LinkHandle {
 
     /// Runs one step of the link's task, and has the next command wake that task.
     ///
-    /// A command from within the step wakes it only after the runtime has run its timers. Otherwise
-    /// a server whose messages cause commands could keep a loss from being reported.
+    /// A command given during the step wakes the task only after the runtime has run its timers.
+    /// Otherwise a server whose messages cause commands could keep a lost lease from being
+    /// reported.
     pub(super) fn run_task<T>(
         &self,
         cx: &mut Context<'_>,
@@ -153,8 +157,8 @@ impl LinkHandle {
         }
     }
 
-    /// Waits until a caller or a watch needs a connection, or the link is retired. A watch may be
-    /// alone here, since renewals that wait for replicas take another link.
+    /// Waits until a caller or a key watch needs a connection, or the link is retired. A watch may
+    /// be the link's only user, since renewals that wait for replicas take another link.
     pub(super) async fn until_needed(&self) {
         let is_needed = || self.is_called() || self.has_watches();
         poll_fn(|_| if is_needed() { Poll::Ready(()) } else { Poll::Pending }).await;
@@ -184,7 +188,8 @@ impl LinkHandle {
         self.is_pausing.set(false);
     }
 
-    /// Whether anybody relies on notifications. Other waiters poll.
+    /// Whether any waiter relies on notifications from this link. Without notifications, waiters
+    /// poll.
     pub(super) fn expects_notifications(&self) -> bool {
         node::Link::notifies_waiters(self) && self.waiters.are_there_any()
     }
@@ -193,7 +198,7 @@ impl LinkHandle {
         self.watches.are_there_any()
     }
 
-    /// Has those waiters ask again whose channel is chosen.
+    /// Wakes the waiters whose channel matches `is_chosen`, so that they ask the server again.
     pub(super) fn wake_waiters_on(&self, is_chosen: impl Fn(&tenure_core::Channel) -> bool) {
         self.waiters.wake_if(is_chosen);
     }
@@ -226,8 +231,8 @@ impl LinkHandle {
         keys.into_iter().for_each(|key| self.command(LinkCommand::Track(key)));
     }
 
-    /// Reads a key again that is on its way to another server. No message would report its arrival,
-    /// and the watch follows it only once the node knows the new owner.
+    /// Reads and tracks a key again after a pause, while its slot migrates. No message would report
+    /// the key's arrival, and the watch follows it only once the node knows the new owner.
     async fn track_later(self: Rc<Self>, key: LockKey) {
         self.context.timers.sleep_until(clock::now() + TRACK_AGAIN).await;
         if self.watches.has(&key) {
@@ -325,7 +330,7 @@ impl node::Link for LinkHandle {
     }
 
     fn watch(&self, watch: &Rc<Watch>) -> Watched {
-        // Also without tracking, since the server may permit that later.
+        // Add the watch even if tracking is unavailable, since the server may permit it later.
         let is_added = self.watches.add(watch);
         if !self.read(|link| link.facts().tracking().is_usable()) {
             self.wake_task();
@@ -381,5 +386,5 @@ impl Drop for ConnectionWanted<'_> {
     }
 }
 
-/// A migration may be stuck for hours.
+/// The pause before a migrating key is read again. A migration may be stuck for hours.
 const TRACK_AGAIN: Duration = Duration::from_secs(1);

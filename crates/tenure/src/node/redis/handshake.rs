@@ -19,7 +19,7 @@ use crate::{
 /// How a connection starts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Opening {
-    /// Sends `HELLO`, and everything else right behind it.
+    /// Sends `HELLO`, and pipelines everything else right after it.
     #[default]
     Eager,
     /// Sends only `HELLO`, and goes on in RESP2 if the server refuses that.
@@ -36,13 +36,13 @@ pub(super) enum Mode {
     Standalone,
     Cluster,
     Sentinel,
-    /// It names no known mode, as some proxies do.
+    /// The server names no known mode, as some proxies do.
     Other,
 }
 
 impl Mode {
-    /// The error if a server of this kind is not what its address says. It shows the address to
-    /// write.
+    /// Returns the error for a server whose mode contradicts the user's address. The message shows
+    /// the address to write instead.
     pub(super) fn wrong_address(self, name: &Arc<str>, address: &ServerAddress) -> NodeError {
         let scheme = address.scheme();
         let server = name.split('/').next().filter(|it| !it.is_empty()).unwrap_or("HOST:PORT");
@@ -104,10 +104,10 @@ pub(super) struct Handshake {
     database: u32,
     /// The commands whose replies are still missing, in order.
     expected: VecDeque<Step>,
-    /// `None` until the server has answered `HELLO` in RESP3.
+    /// The server's reply to `HELLO`. `None` until it has answered in RESP3.
     hello: Option<Hello>,
     refusal: Option<NodeError>,
-    /// The refusal may concern only `HELLO`, so another opening may succeed.
+    /// Whether the refusal may concern only `HELLO`, so that another `Opening` may succeed.
     lacks_hello: bool,
     is_answered: bool,
 }
@@ -115,7 +115,8 @@ pub(super) struct Handshake {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Step {
     Hello,
-    /// `HELLO` without a login, behind a command that shows whether the server admits clients.
+    /// A repeated `HELLO` without a login. It follows a command that shows whether the server
+    /// admits clients.
     SecondHello,
     Auth,
     Select,
@@ -179,8 +180,8 @@ impl Handshake {
         let Some(login) = self.server.address.credentials() else { return false };
         let password = login.password.expose().as_bytes();
         match login.user.as_ref().map(|user| user.expose()) {
-            // A proxy without `HELLO` may have no users either. A server takes the password alone
-            // for that of the default user.
+            // Name the default user only if `HELLO` has worked, since a proxy without `HELLO` may
+            // have no users either. A server takes a lone password for that of the default user.
             Some(user) if user != DEFAULT_USER || self.hello.is_some() => {
                 resp::encode(out, &[b"AUTH", user.as_bytes(), password]);
             }
@@ -206,7 +207,7 @@ impl Handshake {
         let Some(step) = self.expected.pop_front() else { return };
         self.is_answered = true;
         if self.refusal.is_some() {
-            // Replies behind a refused command mean nothing.
+            // Ignore the replies that follow a refused command.
             return;
         }
         match (step, incoming) {
@@ -233,8 +234,8 @@ impl Handshake {
         }
     }
 
-    /// If the server lacks only `HELLO` or RESP3, and nothing was sent behind the `HELLO`, this
-    /// connection continues in RESP2.
+    /// Handles the refusal of `HELLO`. If the server lacks only `HELLO` or RESP3, and nothing was
+    /// pipelined after the `HELLO`, this connection continues in RESP2.
     fn handle_refused_hello(&mut self, incoming: &Incoming, out: &mut BytesMut) {
         use NodeErrorKind as Kind;
         let error = match incoming {
@@ -262,8 +263,8 @@ impl Handshake {
         self.select(out);
     }
 
-    /// An unknown error may concern `HELLO`, or the login in it. The server lacks `HELLO` only if it
-    /// admits the connection, and then refuses that command again.
+    /// Repeats `HELLO` without a login, since an unknown error may concern either. The server lacks
+    /// `HELLO` only if it admits the connection, and then refuses that command again.
     fn say_hello_again(&mut self, out: &mut BytesMut) {
         if self.expected.is_empty() {
             self.ping(out);
@@ -285,7 +286,8 @@ impl Handshake {
         self.expected.is_empty()
     }
 
-    /// Whether the server has hung up on every way to start, as one does that expects TLS.
+    /// Whether the server has closed the connection without an answer, and no other `Opening` is
+    /// left to try. A server that expects TLS does so.
     pub(super) fn is_hung_up_on(&self, error: &NodeError) -> bool {
         self.has_hung_up(error) && self.other_way(error).is_none()
     }
@@ -299,13 +301,13 @@ impl Handshake {
         self.hello
     }
 
-    /// Why the server refuses the connection, or this way to start it.
+    /// Why the server refuses the connection, or this `Opening`.
     pub(super) fn refusal(&self) -> Option<&NodeError> {
         self.refusal.as_ref()
     }
 
-    /// How to start again at once after this error. `None` if the server has given another reason
-    /// for its refusal, or if every way was tried.
+    /// Returns the `Opening` with which to reconnect at once after this error. Returns `None` if
+    /// the server has given another reason for its refusal, or if every opening was tried.
     pub(super) fn other_way(&self, error: &NodeError) -> Option<Opening> {
         let has_hung_up = self.has_hung_up(error);
         match self.opening {

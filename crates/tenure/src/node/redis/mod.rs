@@ -76,8 +76,8 @@
 //! * A server may accept connections and never answer. A greeting that takes 2 s ends the
 //!   connection. So do two timeouts in a row, unless a caller with a longer time limit still
 //!   waits (`link/time_outs.rs`). `silence.rs` notices a dead connection sooner.
-//! * An idle connection may have died unnoticed (`link/idleness.rs`). The next connection repeats its
-//!   requests once. The engine repeats an attempt, behind its undo and with a new token.
+//! * An idle connection may have died unnoticed (`link/idleness.rs`). The next connection repeats
+//!   its requests once. The engine repeats an attempt after its undo, with a new lock token.
 //! * A server may greet and hang up again and again. The pauses between connections grow to 250 ms,
 //!   unless the last one lasted a second.
 //! * A server may send without end. The decoder refuses an oversized reply at its header, and keeps

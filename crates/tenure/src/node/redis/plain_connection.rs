@@ -32,16 +32,18 @@ pub(crate) struct PlainConnection {
     server: Server,
     context: Rc<NodeContext>,
     socket: Socket,
-    /// Without RESP3, a server does not say what it is.
+    /// The kind of server, as `HELLO` reports it. `Mode::Other` without RESP3, where a server does
+    /// not say what it is.
     pub(super) mode: Mode,
     pub(super) has_resp3: bool,
-    /// A message has arrived while a reply was expected.
+    /// Whether a push message has arrived while a reply was expected.
     has_message: bool,
-    /// `None` if the server has not said so.
+    /// Whether the server has called itself a replica. `None` if it has not reported its role.
     is_replica: Option<bool>,
-    /// For one of several shards: its name in the cluster's map, and that map.
+    /// If the server is one of several shards: its name in the cluster's slot map, and that map.
     pub(super) shard: Option<(HostPort, Rc<SlotMap>)>,
-    /// Why the connection is out of step, or closed.
+    /// The error that has left the connection closed or out of step. All later commands fail with
+    /// it.
     failure: Option<NodeError>,
 }
 
@@ -77,8 +79,8 @@ impl PlainConnection {
         Ok(plain.socket)
     }
 
-    /// Like a link, it does without `HELLO` if the server refuses that, or closes the connection on
-    /// it.
+    /// Connects and performs the handshake. Like a link, it does without `HELLO` if the server
+    /// refuses that command, or closes the connection on it.
     async fn greet(
         address: Arc<ServerAddress>,
         context: &Rc<NodeContext>,
@@ -115,7 +117,8 @@ impl PlainConnection {
         })
     }
 
-    /// Fails with the reason, and with another way to start if that may succeed.
+    /// Performs the handshake. Fails with the reason, and with another `Opening` if that one may
+    /// succeed.
     async fn shake_hands(
         &mut self,
         opening: Opening,
@@ -176,7 +179,7 @@ impl PlainConnection {
         self.is_replica == Some(false)
     }
 
-    /// Its name in the cluster's map, if it is one of several shards.
+    /// The server's name in the cluster's slot map, if it is one of several shards.
     pub(crate) fn shard_name(&self) -> Option<&HostPort> {
         self.shard.as_ref().map(|(name, _)| name)
     }
@@ -227,7 +230,7 @@ impl PlainConnection {
         Ok(replies.into_iter().map(read).collect())
     }
 
-    /// Converts an error reply.
+    /// Converts an error reply of this server into a `NodeError`.
     pub(crate) fn refusal(&self, error_text: &str) -> NodeError {
         self.server.refusal(error_text)
     }
@@ -238,7 +241,7 @@ impl PlainConnection {
         self.exchange(out, true).await.map(drop)
     }
 
-    /// Waits for a message on a subscribed channel. Cancelling it loses nothing.
+    /// Waits for a message on a subscribed channel. This is cancel-safe.
     pub(super) async fn message(&mut self) -> Result<(), NodeError> {
         if !mem::take(&mut self.has_message) {
             self.receive().await?;
@@ -265,7 +268,7 @@ impl PlainConnection {
         count: usize,
         is_answered_by_push: bool,
     ) -> Result<Vec<Incoming>, NodeError> {
-        // A late answer would be taken for that of the next command.
+        // After a failure, a late answer would be mistaken for the answer to the next command.
         if let Some(failure) = &self.failure {
             return Err(failure.clone());
         }

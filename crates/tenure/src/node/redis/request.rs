@@ -30,11 +30,14 @@ pub(super) struct Request(Box<RequestFields>);
 #[derive(Debug)]
 pub(super) struct RequestFields {
     pub(super) op: Op,
-    /// The script returns it first, so that no reply is taken for that of another request.
+    /// The request's id. The script returns it first, so that no reply is mistaken for that of
+    /// another request.
     pub(super) id: u64,
-    /// The waiter, if the caller waits. It gets its place once the connection is known.
+    /// The waiter, if the caller waits for the lock. Its queue entry is added to the op once the
+    /// connection is known.
     pub(super) waiter: Option<(Rc<QueueWaiter>, RetryContext)>,
-    /// The watched keys among those that it renews. The server must be asked to track them again.
+    /// The watched keys among those that this request renews. The server must be asked to track
+    /// them again.
     pub(super) watched: Vec<LockKey>,
     /// When the caller stops waiting. The time that this client takes to write the request is added.
     pub(super) deadline: Timestamp,
@@ -67,13 +70,13 @@ impl Drop for Request {
     }
 }
 
-/// What a request shares with its receipt. Each knows by the count of owners whether the other
-/// still exists.
+/// The state that a `Request` shares with its `Receipt`. Each knows by the reference count whether
+/// the other still exists.
 #[derive(Default)]
 struct Outcome {
     answer: Cell<Option<Result<Reply, NodeError>>>,
     sent_by: Cell<Option<LinkId>>,
-    /// The request's deadline since it was written.
+    /// The request's deadline, as restarted when the request was written.
     deadline: Cell<Timestamp>,
     caller: Cell<Option<Waker>>,
 }
@@ -84,12 +87,13 @@ impl fmt::Debug for Outcome {
     }
 }
 
-/// What the caller keeps of its request.
+/// The caller's handle to a request, through which it gets the answer. It is unrelated to a
+/// commit's receipt.
 #[derive(Debug)]
 pub(super) struct Receipt(Rc<Outcome>);
 
 impl Receipt {
-    /// `None` if the request was dropped without an answer.
+    /// Polls for the answer, which is `None` if the request was dropped without one.
     pub(super) fn poll_answer(&self, cx: &Context<'_>) -> Poll<Option<Result<Reply, NodeError>>> {
         if Rc::strong_count(&self.0) == 1 {
             return Poll::Ready(self.0.answer.take());
@@ -98,7 +102,7 @@ impl Receipt {
         Poll::Pending
     }
 
-    /// The link that has written the request, unless that was certainly without effect.
+    /// The link that has written the request. `None` if it is unsent, or certainly had no effect.
     pub(super) fn sent_by(&self) -> Option<LinkId> {
         self.0.sent_by.get()
     }
@@ -109,7 +113,7 @@ impl Receipt {
     }
 }
 
-/// A waker would keep the memory of a caller that has gone.
+/// Drops the waker, which would keep the memory of a caller that has gone.
 impl Drop for Receipt {
     fn drop(&mut self) {
         self.0.caller.take();
@@ -119,23 +123,24 @@ impl Drop for Receipt {
 /// What has happened to a request on its way to the right server.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Route {
-    /// The version of the routing table when it was given to a link.
+    /// The version of the routing table when the request was given to a link.
     pub(super) table_version: u64,
-    /// How often it was sent elsewhere at once.
+    /// How often the request was redirected since its last pause.
     pub(super) hops: u8,
-    /// How often it has waited for the end of a migration.
+    /// How often the request has paused for the end of a slot's migration.
     pub(super) pauses: u8,
-    /// It follows an `ASK`, to a server that does not own the slot yet.
+    /// Whether the request follows an `ASK`, to a server that does not own the slot yet.
     pub(super) is_asking: bool,
-    /// An earlier server may have carried it out.
+    /// Whether an earlier copy of the request may have run.
     pub(super) may_have_run: bool,
-    /// A batch with it was refused, so it gets a script of its own.
+    /// Whether the request was in a refused batch, and so gets a script of its own.
     pub(super) is_alone: bool,
-    /// A replica has refused it, and it was queued for the next connection.
+    /// Whether a replica has refused the request, which was then queued for the next connection.
     pub(super) has_met_replica: bool,
-    /// It has met a connection that had died while it was idle, and was queued for the next one.
+    /// Whether the request was queued again because its connection had died while it was idle.
     pub(super) is_repeated: bool,
-    /// It has waited for a connection, for the routing table or for an answer, or was written before.
+    /// Whether the request has waited for a connection, for the routing table or for an answer, or
+    /// was written before. If so, writing it does not restart its time limit.
     pub(super) has_waited: bool,
     pub(super) slot_channel: SlotChannel,
 }
@@ -145,9 +150,10 @@ pub(super) struct Route {
 pub(super) enum SlotChannel {
     #[default]
     IfAtHand,
-    /// The request was sent without a place in the queue.
+    /// The request was sent without a channel, so it cannot join the lock's queue.
     Omitted,
-    /// The lock is held.
+    /// The request gets a channel: its lock was found held, its waiter has a ticket from the queue,
+    /// or the channel existed already.
     Needed,
 }
 
@@ -180,12 +186,12 @@ impl Request {
         }
     }
 
-    /// Records that the server has certainly not carried it out.
+    /// Records that the server has certainly not run the request.
     pub(super) fn mark_unsent(&self) {
         self.outcome.sent_by.set(None);
     }
 
-    /// The waiter and its place, if the request has one.
+    /// The waiter and what it sends to join the lock's queue, if the request has both.
     pub(super) fn waiter_info(&self) -> Option<(&QueueWaiter, &WaiterInfo)> {
         let Op::Acquire { waiter_info: Some(waiter_info), .. } = &self.op else { return None };
         self.waiter.as_ref().map(|(waiter, _)| (&**waiter, waiter_info))
@@ -197,8 +203,9 @@ impl Request {
         is_abandoned && !matches!(self.op, Op::Release { .. })
     }
 
-    /// Whether a call would fail with it. The engine's own requests do not count: it repeats a
-    /// release with a tombstone until that is answered, and reads the clock in the background.
+    /// Whether a user's call would fail if this request did. The engine's own requests do not
+    /// count: it repeats a release with a tombstone until that is answered, and reads the clock in
+    /// the background.
     pub(super) fn has_caller(&self) -> bool {
         let is_awaited = Rc::strong_count(&self.outcome) > 1;
         is_awaited && !matches!(self.op, Op::Release { leave_tombstone: true, .. } | Op::Clock)
@@ -213,7 +220,8 @@ impl Request {
         !self.needs_undo() && !matches!(self.op.unchecked(), Op::Release { .. })
     }
 
-    /// Whether it would only lengthen the backlog of a server that has yet to answer older requests.
+    /// Whether the op starts new work, which would only lengthen the backlog of a server that has
+    /// yet to answer older requests.
     pub(super) fn is_new_work(&self) -> bool {
         matches!(self.op, Op::Acquire { .. } | Op::Clock)
     }
@@ -233,14 +241,14 @@ impl Request {
         matches!(self.op, Op::Inspect(Inspect { allow_stale: true, .. }))
     }
 
-    /// Whether the op may be sent before the server has accepted `HELLO`. A release may only follow
-    /// the request that it undoes.
+    /// Whether the op may be sent before the server has accepted `HELLO`. A release may not be the
+    /// first such op, since it may only follow the request that it undoes.
     pub(super) fn may_follow_hello(&self, is_first: bool) -> bool {
         !is_first || self.is_repeatable() || matches!(self.op.unchecked(), Op::Acquire { .. })
     }
 
-    /// Whether an answer counts only if its server still has the lock. A release is over in any
-    /// case, and a second one would report the lock as lost.
+    /// Whether an answer counts only if its server is still responsible for the lock. A release
+    /// counts in any case, since repeating it would report the lock as lost.
     pub(super) fn needs_owner(&self) -> bool {
         !self.route.is_asking && !matches!(self.op, Op::Release { .. } | Op::ForceRelease(_))
     }

@@ -40,7 +40,7 @@ impl Server {
         fault::of_reply(&self.name, &self.address, error_text)
     }
 
-    /// Converts its error reply to a login.
+    /// Converts this server's error reply to a login.
     pub(super) fn login_refusal(&self, error_text: &str) -> NodeError {
         fault::of_login(&self.name, &self.address, error_text)
     }

@@ -45,10 +45,10 @@ struct Listening<'a> {
     link: &'a Rc<LinkHandle>,
     socket: Socket,
     login: LoggedIn,
-    /// The server must have confirmed the subscription by then.
+    /// The deadline by which the server must have confirmed the subscription.
     limit: TimeLimit,
     silence: SilenceWatch,
-    /// Whether the reply to a check is still to come.
+    /// Whether a heartbeat was sent on this connection, and nothing has been received since.
     is_checked: bool,
 }
 
@@ -95,7 +95,7 @@ impl Listening<'_> {
         });
         match sent.ok()?? {
             Poll::Ready(Err(_)) => None,
-            // If it is pending, the socket wakes the task.
+            // If the write is pending, the socket wakes the task when it can continue.
             Poll::Ready(Ok(())) | Poll::Pending => Some(()),
         }
     }

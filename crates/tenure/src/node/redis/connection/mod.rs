@@ -48,7 +48,7 @@ struct Connection<'a> {
     socket: Socket,
     login: LoginRenewal,
     silence: SilenceWatch,
-    /// With RESP2, serves the second connection until that ends.
+    /// The future that serves the second connection, on which notifications arrive in RESP2.
     listener: Option<Pin<Box<dyn Future<Output = ()>>>>,
 }
 
@@ -81,8 +81,8 @@ impl Connection<'_> {
         }
     }
 
-    /// Reads and writes until the socket would block. Ready if it has stopped at the limit of one
-    /// turn instead.
+    /// Reads and writes until the socket would block. Returns `Ready` if it has stopped early
+    /// instead, after `MAX_READ` bytes, so that other tasks can run.
     fn poll_turn(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), NodeError>> {
         let mut budget = MAX_READ;
         // A reply that has arrived may show that the connection works, whatever has timed out.
@@ -171,8 +171,9 @@ impl Connection<'_> {
         self.link.drive_open(|open| open.end_listening())
     }
 
-    /// Ends a connection that has died silently. While only notifications are expected, a command
-    /// now and then shows whether they could arrive. Ready if there is such a command to write.
+    /// Fails if the connection has died silently. While only notifications are expected, a periodic
+    /// heartbeat shows whether they could arrive. Returns `Ready(Ok(()))` if there is a heartbeat
+    /// to write.
     fn poll_silence(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), NodeError>> {
         let link = self.link;
         let is_due = link.drive_open(|open| open.is_reply_due())?;

@@ -1,7 +1,7 @@
 //! Detects a connection that has died silently.
 //!
-//! Two time-outs would take longer than a short lease lasts. TCP keepalive would notice less, since
-//! load balancers acknowledge packets.
+//! Waiting for two timeouts would take longer than a short lease lasts. TCP keepalive would detect
+//! fewer failures, since load balancers acknowledge packets.
 
 use std::{
     cell::Cell,
@@ -37,9 +37,9 @@ use crate::{
 pub(super) struct SilenceWatch {
     may_die: bool,
     state: WatchState,
-    /// Whether anything was received since the watch began.
+    /// Whether anything was received since the current wait for a reply began.
     heard: bool,
-    /// When the watch began.
+    /// When the current wait for a reply began.
     since: Timestamp,
 }
 
@@ -47,11 +47,11 @@ pub(super) struct SilenceWatch {
 enum WatchState {
     #[default]
     Idle,
-    /// No reply is expected until the next command, which is due then.
+    /// No reply is expected. The timer fires when the next heartbeat is due.
     Listening(Sleep),
-    /// A reply is expected by then.
+    /// A reply is expected. The timer fires when it is time to check whether the reply is late.
     Waiting(TimeLimit),
-    /// Completes if the server answers a new connection.
+    /// A reply is late. The future completes if the server answers a new connection.
     Trying(Pin<Box<dyn Future<Output = ()>>>),
 }
 
@@ -74,8 +74,11 @@ impl SilenceWatch {
         self.heard = true;
     }
 
-    /// `is_due`: a reply is expected. `heartbeat`: its interval, if somebody waits for
-    /// notifications. `deadline`: when the first caller of an unanswered request gives up.
+    /// Polls for the next action that the connection's silence calls for.
+    ///
+    /// `is_due` says whether a reply is expected. `heartbeat` returns the heartbeat interval, if
+    /// somebody waits for notifications. `deadline` returns when the first caller of an unanswered
+    /// request gives up.
     pub(super) fn poll(
         &mut self,
         cx: &mut Context<'_>,
@@ -114,8 +117,8 @@ impl SilenceWatch {
                     if self.heard || !is_due {
                         WatchState::Idle
                     } else if !self.may_die || !is_late(self.since, deadline()) {
-                        // Soon again, since a more urgent request may follow. This timer also shows
-                        // if a late reply is due to a pause of this process.
+                        // Check again soon, since a more urgent request may follow. This timer also
+                        // shows whether a late reply is due to a pause of this process.
                         WatchState::Waiting(timers.time_limit(clock::now() + MIN_SILENCE))
                     } else {
                         WatchState::Trying(Box::pin(until_answered(Rc::clone(link))))
@@ -126,7 +129,8 @@ impl SilenceWatch {
                     if is_late(self.since, deadline()) {
                         return Poll::Ready(Silence::Dead);
                     }
-                    // A request has joined meanwhile, and has time to wait.
+                    // A request has joined meanwhile and has time to wait, so the reply does not
+                    // count as late yet.
                     WatchState::Waiting(timers.time_limit(clock::now() + MIN_SILENCE))
                 }
             };
@@ -134,8 +138,9 @@ impl SilenceWatch {
     }
 }
 
-/// Whether a silence has taken a quarter of the time until a deadline. Without a caller, no request
-/// would fail.
+/// Whether the silence that began at `since` has lasted a quarter of the time until `deadline`, or
+/// `MAX_CHECK_TIMEOUT`. Always true without a deadline, since ending the connection then fails no
+/// caller.
 fn is_late(since: Timestamp, deadline: Option<Timestamp>) -> bool {
     let check_timeout = |deadline: Timestamp| (deadline.since(since) / 4).min(MAX_CHECK_TIMEOUT);
     deadline.is_none_or(|deadline| clock::now().since(since) >= check_timeout(deadline))
@@ -187,8 +192,8 @@ async fn answers(link: &LinkHandle) -> bool {
     answer.unwrap_or(false)
 }
 
-/// Whether the server holds back a script on a new connection, too. During `CLIENT PAUSE WRITE` or
-/// `FAILOVER` it answers `PING`, and the old connection is as good as any.
+/// Whether a script times out on a new connection, too. During `CLIENT PAUSE WRITE` or `FAILOVER`,
+/// a server answers `PING` but holds back scripts, so replacing the old connection would not help.
 async fn pauses_writes(link: &LinkHandle) -> bool {
     let Ok(Some(key)) = link.drive_open(|open| open.first_unanswered_key()) else { return false };
     let opened = PlainConnection::at_server(Arc::clone(&link.server.address), &link.context).await;
@@ -202,27 +207,33 @@ fn round_trip(link: &LinkHandle) -> Duration {
     link.read(Link::round_trip)
 }
 
-/// Healthy servers on the same continent answer sooner.
+/// The shortest silence after which a reply can count as late. Healthy servers on the same
+/// continent answer sooner.
 const MIN_SILENCE: Duration = Duration::from_millis(40);
 
-/// Enough for TCP to send a lost packet again. With the interval of the check, a waiter still loses
-/// less than two seconds.
+/// The silence after which a reply counts as late, however distant its deadline. It lets TCP resend
+/// a lost packet. Together with the heartbeat interval, a waiter still loses less than two seconds.
 const MAX_CHECK_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// A waiter may miss its turn for this long. For a server this is one small command per second and
-/// client, however many waiters the client has.
+/// The heartbeat interval while callers wait for a lock, and so how long a waiter may miss its
+/// turn. It costs the server one small command per second and client, however many waiters the
+/// client has.
 pub(super) const WAITER_HEARTBEAT: Duration = Duration::from_secs(1);
 
-/// A holder may miss a change of its key for this long. Every request restarts the interval, so
-/// with the default TTL this is one command between two renewals.
+/// The heartbeat interval while only holders expect notifications, and so how long they may miss a
+/// change of their key. Every request restarts it, so with the default TTL one heartbeat lies
+/// between two renewals.
 pub(super) const HOLDER_HEARTBEAT: Duration = Duration::from_secs(5);
 
-/// A server answers in the order of arrival, but the replies arrive over two connections.
+/// The least time that the old connection gets to deliver its reply after a new one was answered. A
+/// server answers in the order of arrival, but replies on two connections may overtake each other.
 const GRACE: Duration = Duration::from_millis(20);
 
-/// A proxy may answer new connections, and hang on each request. Without a pause, the client would
+/// The least time from one test connection, or from a connection found dead, to the next test. A
+/// proxy may answer new connections but hang on each request, and without a pause the client would
 /// reconnect all the time.
 const MIN_INTERVAL: Duration = Duration::from_secs(1);
 
+/// How often a continuing silence is reported to the node, which then checks for a failover.
 /// Waiters at a frozen primary send nothing else that would fail.
 const REPORT_INTERVAL: Duration = Duration::from_millis(500);

@@ -1,4 +1,5 @@
-//! The credentials of the next connection, and of one that outlives them.
+//! Obtains credentials for new connections, and renews those of open connections before they
+//! expire.
 
 mod renewal;
 mod thread;

@@ -35,7 +35,8 @@ impl LoggedIn {
         has_expired || address.credentials().is_some_and(|current| current.user != used.user)
     }
 
-    /// Whether the connection must log in again. Then it is taken to have done so.
+    /// Whether the address has newer credentials, so that the connection must log in again. Records
+    /// them as used, so the caller must then log in.
     pub(in crate::node::redis) fn is_outdated(&mut self, address: &ServerAddress) -> bool {
         let Some(current) = address.credentials() else { return false };
         let is_same = self.0.as_ref().is_some_and(|used| Arc::ptr_eq(used, &current));
@@ -81,7 +82,7 @@ impl LoginRenewal {
     pub(in crate::node::redis) fn is_due(&mut self, cx: &mut Context<'_>) -> bool {
         let renewed = self.renewed.as_mut().map(|renewed| renewed.as_mut().poll(cx));
         let is_due = self.used.is_outdated(&self.server.address);
-        // The source may also have returned the same credentials again.
+        // Plan the next renewal even if the source has returned the same credentials again.
         if is_due || renewed == Some(Poll::Ready(())) {
             self.plan();
             // The new timer runs only once it was polled.
@@ -90,8 +91,8 @@ impl LoginRenewal {
         is_due
     }
 
-    /// Handles the refusal of the new credentials. The connection stays logged in with the earlier
-    /// ones, and nothing else uses the new ones.
+    /// Handles the server's refusal of new credentials: discards them, and plans another renewal.
+    /// The connection stays logged in with the earlier ones.
     pub(in crate::node::redis) fn handle_refusal(&mut self, refusal: &NodeError) {
         event::login_not_renewed(refusal);
         if let Some(login) = &self.server.address.login {
@@ -101,8 +102,10 @@ impl LoginRenewal {
     }
 }
 
-/// Often enough for tokens, which are valid for minutes, and no burden for their service.
+/// The pause after a failed renewal of credentials. It is short enough for tokens, which are valid
+/// for minutes, and no burden for the service that issues them.
 const RETRY: Duration = Duration::from_secs(5);
 
-/// A source may return a cached token that expires at once.
+/// The least time until the next renewal, since a source may return a cached token that expires at
+/// once.
 const MIN_PAUSE: Duration = Duration::from_secs(1);

@@ -1,4 +1,4 @@
-//! Asks the source of credentials.
+//! Calls the user's source of credentials on a thread of its own.
 
 use std::{
     cell::{Cell, RefCell},
@@ -20,16 +20,16 @@ use crate::{
     node::redis::server::Server,
 };
 
-/// The thread on which a source runs, started by the first question.
+/// The thread on which a `CredentialSource` runs. It starts at the first request for credentials.
 ///
-/// A source may block, as a file system does that hangs, and the engine's thread must go on to
-/// report losses. It may need a tokio runtime, and connections that it keeps there must live on.
+/// A source may block, for example on a hung file system, while the engine's thread must go on
+/// reporting lost leases. A source may also need a tokio runtime that keeps its connections alive.
 /// The caller's runtime is not suitable, since a task that blocks it would cost the locks.
 #[derive(Debug)]
 pub(in crate::node::redis) struct CredentialThread {
     timers: Rc<Timers>,
     questions: RefCell<Option<mpsc::UnboundedSender<Question>>>,
-    /// Of the recent renewals of leases, the one with the shortest limit.
+    /// The recent lease renewal with the shortest time limit.
     renewal: Cell<Renewal>,
     renewal_began: Notify,
     /// When the source last answered while there were no credentials.
@@ -59,7 +59,8 @@ impl CredentialThread {
         }
     }
 
-    /// Whether the source has taken over half of a time limit that ends now.
+    /// Whether waiting for credentials has used over half of a time limit of length `limit` that
+    /// ends now.
     pub(in crate::node::redis) fn has_used_most_of(&self, limit: Duration) -> bool {
         self.first_answer.get().is_some_and(|at| clock::now().since(at) < limit / 2)
     }
@@ -74,12 +75,12 @@ impl CredentialThread {
         }
     }
 
-    /// Gets the credentials of a new connection, if they may have changed. If the source has none,
-    /// the last ones serve, unless the server `has_denied` them.
+    /// Refreshes the credentials for a new connection, if they may have changed. If the source
+    /// fails or is slow, the previous credentials stay in use, unless the server `has_denied` them.
     ///
     /// # Errors
     ///
-    /// Why there are no credentials.
+    /// If the source gives no credentials, and there are no previous ones to use.
     pub(in crate::node::redis) async fn renew(
         &self,
         server: &Server,
@@ -102,8 +103,9 @@ impl CredentialThread {
         Ok(())
     }
 
-    /// Resolves once a renewal should go on with these credentials. That is as late as its limit
-    /// allows, since the server may have revoked them.
+    /// Resolves once a lease renewal should stop waiting for the source, and use the `last`
+    /// credentials. It waits as long as the renewal's limit allows, since the server may have
+    /// revoked them.
     async fn until_lease_needs(&self, last: &Credentials) {
         let began = clock::now();
         let mut provider_timeout = LIMIT_WITH_LAST;
@@ -123,7 +125,8 @@ impl CredentialThread {
         }
     }
 
-    /// Asks for new credentials from `first` on, until there are some.
+    /// Asks for new credentials at the time `first`, and again after each `pause`, until that
+    /// succeeds.
     pub(super) async fn until_renewed(
         self: Rc<Self>,
         server: Server,
@@ -155,7 +158,8 @@ impl CredentialThread {
         }
     }
 
-    /// Fails if the source fails or panics. Dropping the future gives up the question.
+    /// Asks the source on its thread. Fails if the source fails or panics. Dropping the future
+    /// cancels the request.
     async fn ask(
         &self,
         server: &Arc<str>,
@@ -164,7 +168,7 @@ impl CredentialThread {
         let (answer, answered) = oneshot::channel();
         let question = Question { server: Arc::clone(server), source: Arc::clone(source), answer };
         self.send(question)?;
-        // The text of a panic may contain a secret.
+        // Do not report the panic's message, which may contain a secret.
         answered.await.unwrap_or_else(|_| Err("it panicked".into()))
     }
 
@@ -174,7 +178,7 @@ impl CredentialThread {
             Some(questions) => questions.send(question).map_err(|unsent| unsent.0),
             None => Err(question),
         };
-        // A panic has ended the last thread.
+        // If the question was not sent, there is no thread yet, or a panic has ended it. Start one.
         let Err(question) = unsent else { return Ok(()) };
         let (questions, asked) = mpsc::unbounded_channel();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
@@ -183,7 +187,7 @@ impl CredentialThread {
             runtime.shutdown_background();
         });
         thread::Builder::new().name("tenure-login".into()).spawn(work)?;
-        // The thread waits for it.
+        // The new thread holds the receiver, and waits for this question.
         _ = questions.send(question);
         *thread = Some(questions);
         Ok(())
@@ -198,16 +202,18 @@ async fn answer_all(mut questions: mpsc::UnboundedReceiver<Question>) {
             () = answer.closed() => continue,
             credentials = source.ask(&server) => credentials,
         };
-        // Nobody may wait for it any longer.
+        // Sending fails if the caller has stopped waiting.
         _ = answer.send(credentials);
     }
 }
 
-/// Services that issue tokens answer in less than a second, and may need more when they start.
+/// The time limit for the source of credentials. Services that issue tokens answer in less than a
+/// second, but may need more when they start.
 const LIMIT: Duration = Duration::from_secs(10);
 
-/// The limit if the last credentials may still be valid.
+/// The source's time limit while the previous credentials may still be valid.
 const LIMIT_WITH_LAST: Duration = Duration::from_secs(1);
 
-/// What a source gets even under the shortest lease. Enough to read a file or a cached token.
+/// The least time that a source gets, even under the shortest lease. It is enough to read a file or
+/// a cached token.
 const MIN_PROVIDER_TIMEOUT: Duration = Duration::from_millis(50);

@@ -1,4 +1,4 @@
-//! One connection for data, which carries one batch at a time.
+//! One connection for guarded reads and commits, which carries one batch of requests at a time.
 
 use std::{
     future::poll_fn,
@@ -63,8 +63,8 @@ impl DataConnection {
         }
     }
 
-    /// Sends a batch, and returns all its replies; `None` if all callers have left a long transfer.
-    /// Without replies, the connection is of no further use.
+    /// Sends a batch, and returns all its replies, or `None` if all callers gave up during a long
+    /// transfer. After `None` or an error, the connection must not be used again.
     pub(super) async fn exchange(
         &mut self,
         batch: &[QueuedAttempt],
@@ -76,7 +76,7 @@ impl DataConnection {
             queued.is_sent.set(true);
             self.next_id += 1;
         }
-        // Only if all requests want it, since a stalled replica must delay no read.
+        // Send `WAIT` only if all requests want it, since a stalled replica must not delay a read.
         let replicas = batch.iter().map(|queued| queued.attempt.replicas).min().unwrap_or(0);
         let scripts_size = out.len();
         let mut end_id = self.next_id;
@@ -123,7 +123,7 @@ impl DataConnection {
 
     fn silence_limit(&self, batch: &[QueuedAttempt]) -> Duration {
         let longest = batch.iter().map(|queued| queued.attempt.silence_limit).max();
-        // The kernel's buffer hides the progress of an upload.
+        // Allow extra time for the upload, since the kernel's buffer hides its progress.
         let size: usize = batch.iter().map(QueuedAttempt::size).sum();
         let upload = SLOWEST_BYTE * u32::try_from(size).unwrap_or(u32::MAX);
         longest.unwrap_or_default() + self.opening_time + upload
@@ -132,7 +132,7 @@ impl DataConnection {
     fn next_reply(&mut self) -> Result<Option<Incoming>, NodeError> {
         loop {
             match self.socket.next_message() {
-                // Services announce their maintenance in this way.
+                // Skip push messages, by which hosted services announce maintenance.
                 Ok(Some(Incoming::Push(_))) => {}
                 Ok(incoming) => return Ok(incoming),
                 Err(cause) => {
@@ -156,13 +156,15 @@ impl DataConnection {
         }
     }
 
-    /// Discards unsent bytes, so that they cannot reach the server after their receipt has expired.
+    /// Closes the connection and discards unsent bytes, so that a commit cannot reach the server
+    /// after its receipt has expired.
     pub(super) fn abort(self) {
         self.socket.abort();
     }
 }
 
-/// Reads first, since a server that has closed the connection may have sent the reason.
+/// Reads or writes some bytes, and returns how many. Reads first, since a server that has closed
+/// the connection may have sent the reason.
 fn poll_transfer(
     socket: &mut Socket,
     cx: &mut Context<'_>,
@@ -180,11 +182,12 @@ fn poll_transfer(
     Poll::Ready(Ok(before - out.len()))
 }
 
-/// `WAIT` occupies its connection, so slower replicas are awaited through the receipt.
+/// The timeout of `WAIT`. It is short because `WAIT` occupies its connection; slower replicas are
+/// awaited through the commit's receipt.
 const WAIT_MS: &[u8] = b"100";
 
-/// The bytes to move before renewals and timers run, as on a link.
+/// The number of bytes to transfer before yielding to renewals and timers, as on a link.
 const MAX_TURN: usize = 64 * 1_024;
 
-/// An upload may be as slow as one megabit a second.
+/// The time allowed for each uploaded byte, which corresponds to one megabit a second.
 const SLOWEST_BYTE: Duration = Duration::from_micros(8);

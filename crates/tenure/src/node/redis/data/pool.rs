@@ -20,19 +20,22 @@ use crate::{
     runtime::task,
 };
 
-/// Connects at its first request, and whenever requests wait while all connections are busy.
+/// A pool of connections for guarded calls to one server. It connects at its first request, and
+/// whenever requests wait while all connections are busy.
 pub(in crate::node::redis) struct DataPool {
     server: Server,
     context: Rc<NodeContext>,
     directory: Rc<Directory>,
     queue: RefCell<VecDeque<QueuedAttempt>>,
-    /// Wakes each idle connection, the most recently used last. Dropping an entry closes one.
+    /// A sender that wakes each idle connection, with the most recently used last. Dropping a
+    /// sender closes its connection.
     idle: RefCell<Vec<oneshot::Sender<()>>>,
     /// Whether a connection was woken, and has yet to look at the queue.
     is_waking: Cell<bool>,
     is_opening: Cell<bool>,
     open_count: Cell<usize>,
-    /// A connection of an earlier generation ends after its batch.
+    /// Incremented to replace all connections. One from an earlier generation closes after its
+    /// batch.
     generation: Cell<u64>,
     aborted: Notify,
 }
@@ -57,14 +60,15 @@ impl DataPool {
         })
     }
 
-    /// After an error, the request may have run. If the future is dropped in the queue,
-    /// nothing is sent.
+    /// Queues an attempt, and waits for its reply. After an error, the request may have run. If the
+    /// future is dropped while the attempt is still queued, nothing is sent.
     pub(in crate::node::redis) async fn send(
         self: &Rc<Self>,
         mut attempt: DataAttempt,
         form: Form,
     ) -> Result<DataReply, NodeError> {
-        // At a stalled replica, `WAIT` must not occupy the connections that reads need.
+        // Omit `WAIT` once half of `MAX_CONNECTIONS` are busy. If a replica stalls, `WAIT` must not
+        // occupy the connections that reads need.
         if self.open_count.get() >= self.idle.borrow().len() + MAX_CONNECTIONS / 2 {
             attempt.replicas = 0;
         }
@@ -105,7 +109,8 @@ impl DataPool {
 
     fn enqueue(&self, queued: QueuedAttempt) {
         let mut queue = self.queue.borrow_mut();
-        // Callers that give up at a silent server must not fill the memory.
+        // Before the queue grows, drop the attempts whose callers gave up. Otherwise they would
+        // fill the memory while the server is silent.
         if queue.len() == queue.capacity() {
             queue.retain(|queued| !queued.caller.is_closed());
             let live = queue.len();
@@ -130,7 +135,8 @@ impl DataPool {
         }
     }
 
-    /// The login outlasts its caller, or callers with short timeouts would never get a connection.
+    /// Opens a connection, and serves batches on it until it ends. This runs as a task that
+    /// outlives the caller, or callers with short timeouts would never get a connection.
     async fn run_connection(self: Rc<Self>) {
         let generation = self.generation.get();
         let opened = self.unless_aborted(Box::pin(self.open())).await.flatten();
@@ -145,7 +151,8 @@ impl DataPool {
     }
 
     async fn open(&self) -> Option<DataConnection> {
-        // As for a link: the address may have gone to a server of another deployment.
+        // Verify the server as a link does, since its address may have been reused by another
+        // deployment.
         let verified = self.directory.verify(&self.server.address);
         let opened = DataConnection::open(&self.server, &self.context);
         let error = match tokio::try_join!(verified, opened) {
@@ -161,7 +168,8 @@ impl DataPool {
         None
     }
 
-    /// A new connection always takes one batch, so replacements cannot starve the queue.
+    /// Serves batches until the connection fails, is idle for too long, or is replaced. A new
+    /// connection always takes one batch, so replacements cannot starve the queue.
     async fn serve(self: &Rc<Self>, connection: &mut DataConnection, generation: u64) {
         let is_replaced = || generation != self.generation.get();
         loop {
@@ -174,7 +182,8 @@ impl DataPool {
         }
     }
 
-    /// Returns whether the connection can still be used.
+    /// Sends the queue's next batch, and delivers its replies. Returns whether the connection can
+    /// still be used.
     async fn serve_batch(self: &Rc<Self>, connection: &mut DataConnection) -> bool {
         let batch = self.take_batch();
         if batch.is_empty() {
@@ -192,7 +201,8 @@ impl DataPool {
                 true
             }
             Some(Err(error)) => {
-                // The idle ones may have the same fault, and each would cost the resend its time.
+                // Close the idle connections too. They may have the same fault, and trying each
+                // would use up the time for a resend.
                 self.idle.borrow_mut().clear();
                 batch.into_iter().for_each(|queued| queued.fail(&error));
                 false
@@ -233,7 +243,8 @@ impl DataPool {
             result = woken => result.is_ok(),
             () = self.context.timers.sleep_until(clock::now() + MAX_IDLE) => false,
         };
-        // This task now takes a batch or dispatches, whichever connection was woken.
+        // Clear the flag even if another connection was woken, since this task will now take a
+        // batch or call `dispatch`.
         self.is_waking.set(false);
         if !has_work {
             self.idle.borrow_mut().retain(|waker| !waker.is_closed());
@@ -250,14 +261,17 @@ impl DataPool {
     }
 }
 
-/// As in Go. Only large values, or a server that is slow or far, keep many busy.
+/// The most connections in a pool, as in the Go client. Only large values, or a slow or distant
+/// server, keep many busy.
 const MAX_CONNECTIONS: usize = 32;
 
-/// The server runs this many scripts in a few milliseconds.
+/// The most requests in a batch. The server runs this many scripts in a few milliseconds.
 const MAX_BATCH: usize = 128;
 
-/// Load balancers drop a connection in silence after four minutes or more.
+/// How long an idle connection stays open. Load balancers silently drop one after four minutes or
+/// more.
 const MAX_IDLE: Duration = Duration::from_secs(180);
 
-/// As long as the longest pause of a link.
+/// The pause after a further connection has failed to open. It equals a link's longest pause before
+/// reconnecting.
 const REOPEN_PAUSE: Duration = Duration::from_millis(250);

@@ -1,4 +1,4 @@
-//! A guarded call as bytes, and the meaning of the message that answers it.
+//! Encodes a guarded call, and interprets the server's reply.
 
 use std::{cell::Cell, rc::Rc, time::Duration};
 
@@ -28,7 +28,7 @@ pub(crate) struct DataRequest {
 impl DataRequest {
     /// # Errors
     ///
-    /// The request's size, if that exceeds [`MAX_DATA_SIZE`].
+    /// Returns the request's size if it exceeds [`MAX_DATA_SIZE`].
     pub(crate) fn new(keys: &[Vec<u8>], arguments: &[Vec<u8>]) -> Result<Self, usize> {
         let size: usize = keys.iter().chain(arguments).map(|word| FRAMING + word.len()).sum();
         if size > MAX_DATA_SIZE {
@@ -48,15 +48,16 @@ impl DataRequest {
 pub(crate) struct DataAttempt {
     pub(crate) lock: LockKey,
     pub(crate) request: DataRequest,
-    /// How long its connection may be silent.
+    /// How long the connection may stay silent before the attempt times out.
     pub(crate) silence_limit: Duration,
-    /// From then on, it is not written any more.
+    /// The time from which the attempt fails instead of being sent.
     pub(crate) send_by: Timestamp,
     /// When the caller gives up.
     pub(crate) deadline: Timestamp,
-    /// The open connections may lead to a former primary.
+    /// Whether the attempt needs a new connection, because the open ones may lead to a former
+    /// primary.
     pub(crate) needs_new_connection: bool,
-    /// The number of replicas for a `WAIT` behind the request; 0 for none.
+    /// The number of replicas for a `WAIT` that follows the request; 0 for no `WAIT`.
     pub(crate) replicas: u32,
 }
 
@@ -64,18 +65,19 @@ pub(crate) struct DataAttempt {
 #[derive(Debug)]
 pub(crate) enum DataReply {
     Value(Answer),
-    /// The same, and the `WAIT` behind the request has counted enough replicas.
+    /// The script's result, for which the following `WAIT` has counted enough replicas.
     Replicated(Answer),
-    /// An error of `guarded.lua`, which has run no command.
+    /// `guarded.lua` has rejected the request with this error text, and has run no command.
     Rejected(String),
     /// The reply to a read exceeds its limit.
     TooLarge,
-    /// An error of the server or of a proxy. Its text has no password.
+    /// An error reply from the server or a proxy. Passwords are removed from its error text.
     Failed {
         error_text: String,
         error: NodeError,
     },
-    /// No server has the request. The error may be that of a login, whose own outcome is irrelevant.
+    /// The request has reached no server. The error may come from a login; whether that login took
+    /// effect is irrelevant.
     NotSent(NodeError),
 }
 
@@ -114,7 +116,8 @@ impl QueuedAttempt {
         put_number(out, if is_alone { MAX_DATA_SIZE } else { MAX_IN_BATCH });
     }
 
-    /// Combines its reply with the number of replicas that have the writes of its batch.
+    /// Turns this attempt's `reply` into `Replicated` if the attempt asked for replicas, and the
+    /// `count` that `WAIT` returned is enough.
     pub(super) fn confirm(&self, reply: DataReply, count: u32) -> DataReply {
         match reply {
             DataReply::Value(value) if (1..=count).contains(&self.attempt.replicas) => {
@@ -141,7 +144,8 @@ impl QueuedAttempt {
     }
 }
 
-/// Reads the answer to the request with this number. After an error, the connection is out of step.
+/// Interprets the reply to the request with this `id`. After an error, the connection is out of
+/// step with its requests.
 pub(super) fn read_reply(
     server: &Server,
     id: u64,
@@ -210,10 +214,12 @@ fn put_number(out: &mut BytesMut, number: impl itoa::Integer) {
     resp::put_string(out, &[itoa::Buffer::new().format(number).as_bytes()]);
 }
 
-/// What a word counts for beyond its text, as in the script and in Go.
+/// The bytes that each key or argument counts for in addition to its length, as in the script and
+/// in Go.
 const FRAMING: usize = 16;
 
-/// The limit of a request or a reply in a batch. Most values are smaller, and a full batch has 1 MiB.
+/// The size limit of a request or a reply that shares a batch. Most values are smaller, and a full
+/// batch has 1 MiB.
 const MAX_IN_BATCH: usize = 8 * 1_024;
 
 #[cfg(test)]

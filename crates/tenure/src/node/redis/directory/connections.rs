@@ -1,4 +1,5 @@
-//! The connections to the view's sources, each either answering a question or waiting for one.
+//! The connections to the cluster nodes or sentinels that the topology view asks. Each is either
+//! answering a question or waiting for one.
 
 use std::{collections::BTreeMap, future::poll_fn, pin::Pin, task::Poll};
 
@@ -11,9 +12,10 @@ use super::{
 
 pub(super) struct Connections {
     asker: Asker,
-    /// These are futures and not tasks, so that a closed connection can report nothing afterwards.
+    /// The future that drives each source's connection. They are not tasks, so that a closed
+    /// connection can report nothing afterwards.
     next_events: BTreeMap<Source, NextEvent>,
-    /// Takes the next question to each connection that waits for one.
+    /// For each idle connection, the sender that passes it its next question.
     waiting: BTreeMap<Source, oneshot::Sender<Ask>>,
 }
 
@@ -27,7 +29,8 @@ impl Connections {
 
     pub(super) fn ask(&mut self, source: Source, ask: Ask) {
         if let Some(waiting) = self.waiting.remove(&source) {
-            // The turn has the receiver for as long as the sender is here.
+            // This cannot fail: the source's future holds the receiver while the sender is in
+            // `waiting`.
             _ = waiting.send(ask);
             return;
         }
@@ -40,7 +43,7 @@ impl Connections {
         self.waiting.remove(source);
     }
 
-    /// Cancelling it loses nothing.
+    /// Waits for the next event from any source. This is cancel-safe.
     pub(super) async fn next_event(&mut self) -> (Source, Event) {
         let finished = poll_fn(|cx| {
             for (source, next_event) in &mut self.next_events {

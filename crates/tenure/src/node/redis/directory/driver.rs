@@ -1,4 +1,4 @@
-//! Runs the view: carries out its actions, and feeds it the answers and the time.
+//! Runs the topology `View`: carries out its actions, and feeds it the answers and the time.
 
 use std::{cell::RefCell, rc::Rc};
 
@@ -63,7 +63,8 @@ impl Driver {
             let deadline = self.view.borrow().next_deadline();
             tokio::select! {
                 biased;
-                // First, since the view may have closed a connection that has an event.
+                // This branch comes first, since the view may have closed a connection that has an
+                // event ready.
                 () = self.changed.notified() => {}
                 (source, event) = connections.next_event() => {
                     self.view.borrow_mut().handle(clock::now(), &source, event);
@@ -73,7 +74,7 @@ impl Driver {
         }
     }
 
-    /// Notes a request, and says whether it may go by the latest finding.
+    /// Records a request, and returns whether it may be routed by the latest known topology.
     pub(super) fn admit_request(&self) -> bool {
         let mut view = self.view.borrow_mut();
         if view.note_request(clock::now()) {

@@ -1,4 +1,4 @@
-//! Passes the view's findings on to the node.
+//! Passes the view's findings, which say where the primaries are, on to the node.
 
 use std::{cell::RefCell, collections::VecDeque};
 
@@ -11,7 +11,7 @@ use crate::error::NodeError;
 pub(super) struct Findings {
     /// What the node has not read yet: the latest finding, and the latest error after it.
     unread: RefCell<VecDeque<Result<Finding, NodeError>>>,
-    /// `None` if the last report was a finding.
+    /// The error of the last report, or `None` if that report was a finding.
     last_error: RefCell<Option<NodeError>>,
     added: Notify,
 }
@@ -25,7 +25,7 @@ impl Findings {
         self.added.notify_waiters();
     }
 
-    /// Cancelling it loses nothing.
+    /// Waits for the next unread finding or error, and removes it. This is cancel-safe.
     pub(super) async fn next(&self) -> Result<Finding, NodeError> {
         loop {
             if let Some(finding) = self.unread.borrow_mut().pop_front() {
@@ -35,7 +35,7 @@ impl Findings {
         }
     }
 
-    /// Whether the node's routing table is behind the view.
+    /// Whether the node has yet to read a finding, so that its routing table is out of date.
     pub(super) fn has_unread(&self) -> bool {
         self.unread.borrow().iter().any(Result::is_ok)
     }

@@ -1,6 +1,7 @@
 //! Finds out where the locks are, from the nodes of a cluster or from sentinels.
 //!
-//! `view` makes all decisions, without I/O. `driver` runs it, over `connections` of its own.
+//! `view` makes all decisions, without I/O. `driver` runs the view, and sends its questions over
+//! dedicated `connections`.
 
 mod connections;
 mod driver;
@@ -33,8 +34,8 @@ pub(super) struct Directory {
 }
 
 impl Directory {
-    /// Sends nothing before the first request. For a single server it never does, unless that turns
-    /// out to be a node of a cluster.
+    /// Creates a directory, which sends nothing before the first request. For a single server it
+    /// never sends anything, unless that server turns out to be a node of a cluster.
     pub(super) fn new(address: &Arc<ServerAddress>, context: &Rc<NodeContext>) -> Rc<Self> {
         Rc::new(Self {
             address: Arc::clone(address),
@@ -68,13 +69,14 @@ impl Directory {
         driver.admit_request() && !self.findings.has_unread()
     }
 
-    /// Waits for news of where the locks are, or for the reason why there is none. It is for one
-    /// reader, and cancelling it loses nothing.
+    /// Waits for the next report of where the locks are, or for the error that prevented it. Only
+    /// one task may call this. It is cancel-safe.
     pub(super) async fn next_finding(&self) -> Result<Finding, NodeError> {
         self.findings.next().await
     }
 
-    /// Checks, before a link connects, that its address has not gone to a stranger.
+    /// Checks, before a link connects, that its address has not been reused by a server of another
+    /// deployment.
     pub(super) async fn verify(&self, address: &Arc<ServerAddress>) -> Result<(), NodeError> {
         let Some(driver) = self.driver.get() else { return Ok(()) };
         let Some(proof) = driver.required_proof(host_and_port(address).as_ref()) else {
@@ -82,14 +84,16 @@ impl Directory {
         };
         let checked = proof::check(proof, address, &self.context).await;
         if checked.is_err() {
-            // The proof may be from before a restart. A release that waits in the link counts as no
-            // new request, so an idle client would never ask again.
+            // Wake the view, since the expected identity may date from before a restart. A release
+            // that waits in the link does not count as a new request, so an idle client would never
+            // ask again.
             driver.admit_request();
         }
         checked
     }
 
-    /// Starts the driver at the first call. `None` if there is nobody to ask.
+    /// Returns the driver, and starts it at the first call. Returns `None` for a single server,
+    /// which has no topology to discover.
     fn driver(&self) -> Option<&Rc<Driver>> {
         if matches!(self.address.topology, Topology::Single) && !self.context.is_cluster() {
             return None;

@@ -1,4 +1,5 @@
-//! Opens a plain connection at each primary, replica or sentinel of a node.
+//! Opens an `PlainConnection`, a connection for plain commands, to each primary, replica or sentinel of a
+//! node.
 
 use std::{rc::Rc, sync::Arc, time::Duration};
 
@@ -16,7 +17,8 @@ use crate::{
     runtime::task,
 };
 
-/// A source has one limit each to accept the connection, to greet and to answer.
+/// How long to wait for a topology refresh. A server gets `CONNECT_LIMIT` each to accept the
+/// connection, to complete the handshake and to answer.
 const ROUND_LIMIT: Duration = CONNECT_LIMIT.saturating_mul(3);
 
 type PlainConnections = Vec<Result<PlainConnection, NodeError>>;
@@ -83,7 +85,8 @@ impl Directory {
         Ok(vec![Ok(plain)])
     }
 
-    /// The user's address may be that of one node of a cluster.
+    /// Connects to the user's address, and records whether it is a node of a cluster. Fails for a
+    /// sentinel, and for a cluster node in a quorum.
     async fn greet_address(&self) -> Result<PlainConnection, NodeError> {
         let plain = PlainConnection::at_server(Arc::clone(&self.address), &self.context).await?;
         match plain.mode {
@@ -95,7 +98,8 @@ impl Directory {
         Ok(plain)
     }
 
-    /// Reads the map anew, since the known one may lack a shard that this client has never used.
+    /// Connects to each primary of the cluster. Reads the slot map anew, since the known one may
+    /// lack a shard that this client has never used.
     async fn connect_in_cluster(
         &self,
         at_address: Option<PlainConnection>,
@@ -108,7 +112,8 @@ impl Directory {
             Ok(plain)
         };
         let mut plain_connections = match at_address {
-            // As long as the address itself serves, its announced one need not be reachable.
+            // If the user's address is the only primary, use it: the address that the node
+            // announces may be unreachable.
             Some(only) if primaries.len() == 1 && !only.is_replica() => vec![Ok(only)],
             _ => task::all(primaries.into_iter().map(at_shard)).await,
         };
@@ -132,7 +137,8 @@ impl Directory {
         }
     }
 
-    /// Waits for a round, unless the client is following sentinels, which announce each switch.
+    /// Returns the current topology. Waits for a refresh, unless the client is following sentinels,
+    /// which announce each failover.
     async fn current_finding(&self) -> Result<Finding, NodeError> {
         let timed_out = || NodeError::new(&self.name(), NodeErrorKind::TimedOut);
         let driver = self.driver().ok_or_else(timed_out)?;

@@ -1,4 +1,5 @@
-//! Checks that an address has not gone to a stranger, which would grant locks that are held.
+//! Checks that an address has not been reused by a server of another deployment, which would grant
+//! locks that are held.
 
 use std::{rc::Rc, sync::Arc};
 
@@ -20,16 +21,17 @@ pub(super) async fn check(
     let mut plain = match PlainConnection::open(Arc::clone(address), context).await {
         Ok(plain) => plain,
         Err(error) if may_spare_link(&error) => return Err(error),
-        // The link meets the same failure, and explains it better.
+        // The link's own connection will fail in the same way, and give a better error.
         Err(_) => return Ok(()),
     };
     match proof {
         Proof::NodeOf { ids, is_cluster_alive } => match read_map(&mut plain).await {
             Ok(map) if ids.excludes(map.node_ids()) => Err(of_another_cluster(plain.name())),
             Ok(_) => Ok(()),
-            // A node that is loading, or has no slots yet, may turn out to be a stranger.
+            // A node that is loading, or has no slots yet, may turn out to belong to another
+            // cluster.
             Err(error) if error.is_retryable() => Err(error),
-            // The user lacks the permission.
+            // The user may not read the slot map, so the check is skipped.
             Err(error) if error.kind() == NodeErrorKind::NoPermission => Ok(()),
             Err(_) if plain.mode == Mode::Cluster => Ok(()),
             // One server has taken the place of the whole cluster at the user's own address.

@@ -19,23 +19,23 @@ use crate::{
     },
 };
 
-/// Knows how to reach the sources of an address.
+/// Connects to the cluster nodes or sentinels of an address, and asks them about the topology.
 #[derive(Clone)]
 pub(super) struct Asker {
     address: Arc<ServerAddress>,
     context: Rc<NodeContext>,
 }
 
-/// An open connection to a source.
+/// An open connection to a cluster node or a sentinel.
 pub(super) struct Connection {
     plain: PlainConnection,
-    /// It has not been asked for the primary yet, and so has no subscription.
+    /// Whether the connection has yet to be asked for the primary, and so has no subscription to
+    /// failovers.
     is_new: bool,
 }
 
 impl Connection {
-    /// Waits until a sentinel announces a switch, or the connection ends. Cancelling it loses
-    /// nothing.
+    /// Waits until a sentinel announces a failover, or the connection ends. This is cancel-safe.
     pub(super) async fn announcement(&mut self) -> Result<(), NodeError> {
         self.plain.message().await
     }
@@ -106,7 +106,8 @@ impl Asker {
         PlainConnection::open(address, &self.context).await
     }
 
-    /// Without a login of their own, sentinels get that of the servers only if they demand one.
+    /// Connects to a sentinel. Without `own_login`, the sentinel gets the servers' login, but only
+    /// if it demands one.
     pub(super) async fn connect_to_sentinel(
         &self,
         sentinel: &HostPort,
@@ -144,7 +145,8 @@ impl Asker {
     }
 }
 
-/// For a server that has not answered `HELLO`. This also shows whether it demands a login.
+/// Finds out whether a server that has not answered `HELLO` is a sentinel. This also shows whether
+/// it demands a login.
 async fn is_sentinel(plain: &mut PlainConnection, name: &[u8]) -> Result<bool, NodeError> {
     match plain.ask(&[b"SENTINEL", b"GET-MASTER-ADDR-BY-NAME", name]).await {
         Ok(_) => Ok(true),
@@ -154,7 +156,7 @@ async fn is_sentinel(plain: &mut PlainConnection, name: &[u8]) -> Result<bool, N
 }
 
 pub(super) async fn read_map(plain: &mut PlainConnection) -> Result<SlotMap, NodeError> {
-    // Some services have a map, although they do not call themselves a cluster.
+    // Always ask: some services have a slot map, although they do not call themselves a cluster.
     let reply = match plain.ask(&[b"CLUSTER", b"SLOTS"]).await {
         Err(error) if !error.is_retryable() && !may_be_node(plain, &error) => {
             return Err(plain.wrong_address());
@@ -187,13 +189,14 @@ async fn read_standing(plain: &mut PlainConnection) -> Result<Option<Standing>, 
     Ok(epoch.map(|epoch| Standing { is_ok, epoch }))
 }
 
-/// `None` if the server does not show it.
+/// Reads the server's `run_id` from `INFO`. Returns `None` if the server does not show it.
 pub(super) async fn read_run_id(plain: &mut PlainConnection) -> Result<Option<String>, NodeError> {
     let info = read_optional_text(plain, &[b"INFO", b"server"]).await?;
     Ok(info.and_then(|info| info_field(&info, "run_id").map(str::to_owned)))
 }
 
-/// The reply to a command that the user need not be permitted to send.
+/// Sends a command for which the user may lack the permission, and returns its reply as text.
+/// Returns `None` after a permanent error, or if the reply is not text.
 async fn read_optional_text(
     plain: &mut PlainConnection,
     command: &[&[u8]],
@@ -205,8 +208,9 @@ async fn read_optional_text(
     }
 }
 
-/// If the sentinel refuses, the regular questions notice a switch. They also do in RESP2, where a
-/// connection with a subscription can ask nothing.
+/// Subscribes to a sentinel's failover announcements. If the sentinel refuses, the periodic
+/// questions notice a failover instead. The client also relies on those in RESP2, where a
+/// subscribed connection can ask nothing.
 async fn subscribe_to_switches(plain: &mut PlainConnection) -> Result<(), NodeError> {
     if !plain.has_resp3 {
         return Ok(());
@@ -221,7 +225,7 @@ async fn read_primary(
     plain: &mut PlainConnection,
     name: &[u8],
 ) -> Result<PrimaryReport, NodeError> {
-    // The epoch comes first, so that it is never newer than the address.
+    // Read the epoch first, so that it is never newer than the address.
     let master = plain.ask(&[b"SENTINEL", b"MASTER", name]).await;
     if let Err(error) = &master
         && error.is_retryable()
@@ -244,7 +248,8 @@ async fn read_primary(
         Some(primary) if primary.address == opinion.primary => {
             PrimaryReport { opinion, health: primary.health, run_id: primary.id }
         }
-        // The leader of a failover describes the old primary there for a second.
+        // For a second, the leader of a failover still describes the old primary in
+        // `SENTINEL MASTER`.
         _ => PrimaryReport { opinion, health: Health::Disconnected, run_id: None },
     })
 }

@@ -13,8 +13,9 @@ use crate::node::{
     redis::resp::{self, Incoming},
 };
 
-/// The latest answers that have all taken about the same time. Clients that wait for each answer keep
-/// a backlog constant too, but that changes once they pause.
+/// Tracks whether the latest answers have all taken about the same time, even while callers pause.
+/// Clients that wait for each answer keep a backlog constant too, but such a backlog changes once
+/// they pause.
 #[derive(Debug, Default)]
 struct SteadyRtt {
     took: Duration,
@@ -32,7 +33,8 @@ impl SteadyRtt {
             self.paused_since.is_some_and(|since| now >= since + MEASUREMENT_INTERVAL);
     }
 
-    /// `longest` includes the answer that is still to come.
+    /// Whether the round-trip time has stayed constant through a pause of the callers. `longest`
+    /// includes the answer that is still to come.
     fn is_steady(&self, longest: Duration) -> bool {
         self.has_outlasted_pause && longest <= self.took + self.deviation()
     }
@@ -42,18 +44,20 @@ impl SteadyRtt {
     }
 }
 
-/// The last answer on one connection.
+/// The timing of the last answer on one connection.
 #[derive(Debug, Default)]
 pub(super) struct LastAnswer {
     at: Timestamp,
-    /// When the first of the late answers in a row arrived.
+    /// When the current series of late answers began. `None` if the last answer was on time.
     late_since: Option<Timestamp>,
-    /// A stall delays only the commands that were written before its end.
+    /// Whether even a command written after `late_since` was answered late. That rules out a single
+    /// stall, which delays only the commands written before its end.
     is_lasting: bool,
     steady: SteadyRtt,
 }
 
-/// Plain commands that show how long an answer takes, and whether a lock is free.
+/// The state of the `EXISTS` probes, which show how long an answer takes, and whether a lock is
+/// free.
 #[derive(Debug, Default)]
 pub(super) struct Measurements {
     pub(super) wanted: Option<LockKey>,
@@ -67,7 +71,8 @@ impl Link {
         self.state.rtt.smoothed
     }
 
-    /// `resumed`: the end of this process's last pause, during which an answer may have arrived.
+    /// Returns how far the server is behind, and when `key` was last found free. `resumed` is the
+    /// end of this process's last pause, during which an answer may have arrived.
     pub(in crate::node::redis) fn backlog(
         &self,
         now: Timestamp,
@@ -112,8 +117,9 @@ impl OpenLink<'_> {
         }
     }
 
-    /// Measures the answer that the last message has brought, if any. That says nothing about the server
-    /// if its command was written before `measures_from`.
+    /// Records the round-trip time of the command that the last message has answered, if any. A
+    /// command written before `measures_from` is not measured, since its time says nothing about
+    /// the server.
     pub(super) fn record_answer_time(&mut self, measures_from: Timestamp) {
         let Some(written) = self.session.in_flight.take_answered() else { return };
         let last = &mut self.session.last_answer;
@@ -146,7 +152,8 @@ impl OpenLink<'_> {
         }
     }
 
-    /// A refusal takes as long as an answer, so it is no error.
+    /// Records the lock as free if `EXISTS` has found no key. An error reply is ignored, since it
+    /// measures the delay just as well.
     pub(super) fn handle_measurement(&mut self, key: LockKey, incoming: &Incoming) {
         if matches!(incoming, Incoming::Reply(Answer::Int(0))) {
             self.link.measurements.free = Some((key, self.now));
@@ -178,7 +185,8 @@ fn longest_wait(
     link.rtt.latest.max(oldest.unwrap_or_default())
 }
 
-/// A quorum goes on without a slow server, which should still get the keys.
+/// Whether the server is slow, and has yet to answer a request that has timed out. Always false in
+/// a quorum, which goes on without a slow server, but should still send it the keys.
 fn is_backlogged(now: Timestamp, link: &LinkState, session: &Session) -> bool {
     !link.purpose.is_vote
         && backlog(now, link.resumed, link, session).is_long()
@@ -190,8 +198,10 @@ fn silence(now: Timestamp, session: &Session) -> Duration {
     since.map_or(Duration::ZERO, |since| now.since(since))
 }
 
-/// The jitter of a usual route. A backlog of seconds changes by more from one answer to the next.
+/// The most by which round-trip times may differ and still count as steady: the jitter of a usual
+/// route. A backlog of seconds changes by more from one answer to the next.
 const MAX_DEVIATION: Duration = Duration::from_millis(50);
 
-/// A recovery is noticed within five seconds, and hundreds of clients can ask a slow server so often.
+/// The time between two probes of a slow server. A recovery is noticed within five seconds, and
+/// hundreds of clients can probe this often.
 const MEASUREMENT_INTERVAL: Duration = Duration::from_secs(4);

@@ -29,9 +29,9 @@ impl OpenLink<'_> {
     /// Whether requests may share a script on this connection now.
     ///
     /// A proxy that divides the keys among servers would run a batch on the server of its first
-    /// key, which would grant locks that another server holds. Such proxies offer less than a
-    /// server does. So outside of a cluster, this begins to try the server's level, and is true
-    /// once that is known to be A.
+    /// key, which would grant locks that another server holds. Such proxies offer fewer features
+    /// than a server does. So outside of a cluster, this starts a probe of the server's features,
+    /// and is true once all are known to work (`Level::A`).
     pub(super) fn may_batch(&mut self, has_shards: bool) -> bool {
         let Some(permitted) = self.session.scripts.permitted() else { return false };
         let are_several =
@@ -182,7 +182,8 @@ impl Batches {
     }
 }
 
-/// The lock of each request, or none if all have the same: then a refusal concerns them all.
+/// Returns the lock of each request, or nothing if all requests are for one lock, since a refusal
+/// then concerns them all.
 fn locks_if_several(requests: &[Request]) -> impl Iterator<Item = &LockKey> {
     let locks = || requests.iter().filter_map(|request| request.op.first_key());
     let first = locks().next();
@@ -190,7 +191,7 @@ fn locks_if_several(requests: &[Request]) -> impl Iterator<Item = &LockKey> {
     has_several.then(locks).into_iter().flatten()
 }
 
-/// The batches of one write, while further requests may join them.
+/// The batches that are being assembled for one write, which further requests may still join.
 #[derive(Debug)]
 pub(super) struct Forming {
     batches: Vec<(Option<Slot>, Vec<Request>)>,
@@ -199,7 +200,7 @@ pub(super) struct Forming {
 }
 
 impl Forming {
-    /// Has room for the locks of so many requests.
+    /// Creates an empty set of batches, with room for the locks of this many requests.
     pub(super) fn with_capacity(requests: usize) -> Self {
         Self { batches: Vec::new(), by_lock: HashMap::with_capacity(requests) }
     }

@@ -12,19 +12,23 @@ use tenure_core::{Channel, LockKey, Notification, Timestamp, script::Answer, top
 use super::{Expected, in_flight::InFlight};
 use crate::{node::redis::resp, platform::random};
 
-/// A command that the server must answer.
+/// A pub/sub command whose answer is outstanding.
 pub(super) enum PubSubCommand {
     /// The subscription to a channel for waiters. The server confirms it by a push message, and
     /// refuses it by a reply.
     Subscribed(Channel),
-    /// The start or end of another classic subscription. Confirmed and refused in the same way.
+    /// The start or end of any other classic (non-sharded) subscription. It is also confirmed by a
+    /// push message, and refused by a reply.
     Listening(Channel),
-    /// The sharded subscription to the channel of a slot, likewise.
+    /// The sharded subscription to a slot's channel. It is also confirmed by a push message, and
+    /// refused by a reply.
     ShardSubscribed(Channel),
-    /// The end of both subscriptions to the channel of a slot. The server's own notice looks like
-    /// the answer to the first command, so only the answer to the second one ends this.
+    /// The end of both subscriptions to a slot's channel, by `SUNSUBSCRIBE` and then `UNSUBSCRIBE`.
+    /// The server's notice of a lost slot looks like the first answer, so only the second one
+    /// completes this.
     ShardUnsubscribed { channel: Channel, is_half_answered: bool },
-    /// The check that messages arrive on this channel, or on that of the listener.
+    /// The script that checks that messages arrive on this channel. `None` stands for the channel
+    /// of the second connection in RESP2.
     Proof(Option<Channel>),
 }
 
@@ -63,7 +67,8 @@ impl Channels {
         }
     }
 
-    /// The channel of a slot, if it has one, or without a slot that of the connection.
+    /// Returns the channel of `slot`, if it has one. For `None`, returns the connection's own
+    /// channel.
     pub(super) fn get(&mut self, slot: Option<Slot>) -> Option<&mut PubSubChannel> {
         match slot {
             Some(slot) => self.of_slots.get_mut(&slot),
@@ -85,7 +90,8 @@ impl Channels {
         self.of_slots.values_mut().for_each(PubSubChannel::reset);
     }
 
-    /// Subscribes to the channel of a slot or of the connection, unless that was done.
+    /// Subscribes to the channel of `slot`, or to the connection's own, unless it is subscribed
+    /// already. Returns the channel.
     pub(super) fn subscribe(
         &mut self,
         slot: Option<Slot>,
@@ -108,8 +114,8 @@ impl Channels {
         pubsub.channel().clone()
     }
 
-    /// Gives up the channel of a slot that is not on this server. Returns it, unless it was given
-    /// up before.
+    /// Gives up the channel of a slot that is not on this server. Returns the channel, unless it
+    /// was given up before.
     pub(super) fn lose(
         &mut self,
         name: &[u8],
@@ -124,7 +130,8 @@ impl Channels {
         Some(channel)
     }
 
-    /// Whether it is time to look for channels of slots without waiters. Then the next time is set.
+    /// Whether it is time to look for channels of slots without waiters. If so, schedules the next
+    /// sweep.
     pub(super) fn take_due_sweep(&mut self, now: Timestamp) -> bool {
         let is_due = !self.of_slots.is_empty() && now >= self.next_sweep;
         if is_due {
@@ -157,7 +164,8 @@ impl Channels {
     }
 }
 
-/// A busy lock loses its channel at most this often, which costs one waiter a round trip.
+/// The time between two sweeps for channels of slots without waiters. A lock in use loses its
+/// channel at most this often, which costs one waiter a round trip.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The channel of one connection, subscribed when the first waiter comes.
@@ -186,12 +194,13 @@ pub(super) enum ChannelMessage {
 }
 
 impl PubSubChannel {
-    /// The name must be random, so that only this connection subscribes to it.
+    /// Creates an unsubscribed channel. Its name must be random, so that only this connection
+    /// subscribes to it.
     pub(super) fn new(channel: Channel) -> Self {
         Self { channel, is_subscribed: false, is_verifying: false, receives: false, counted: None }
     }
 
-    /// Has the channel subscribed and verified anew.
+    /// Forgets the channel's state, so that it is subscribed and verified again.
     pub(super) fn reset(&mut self) {
         *self = Self::new(self.channel.clone());
     }
@@ -204,7 +213,7 @@ impl PubSubChannel {
         self.is_subscribed
     }
 
-    /// Subscribes, once. Returns whether an answer will follow.
+    /// Writes `SUBSCRIBE`, unless that was done before. Returns whether an answer will follow.
     fn subscribe(&mut self, out: &mut BytesMut) -> bool {
         let is_new = !mem::replace(&mut self.is_subscribed, true);
         if is_new {
@@ -252,9 +261,9 @@ impl PubSubChannel {
         self.counted.is_some() && self.receives
     }
 
-    /// Whether the test message was lost, if it may be this late. Called when the answer to a later
-    /// command has arrived: servers send the message before the answer to its command, or right
-    /// after it.
+    /// Whether the test message has still not arrived, `delay` after the server confirmed it. Call
+    /// this once a later command is answered: servers send the message before the answer to its
+    /// command, or right after it.
     pub(super) fn is_mute(&self, now: Timestamp, delay: Duration) -> bool {
         !self.receives && self.counted.is_some_and(|sent| now.since(sent) >= delay)
     }
@@ -273,7 +282,8 @@ impl PubSubChannel {
             Some("message" | "smessage") if text(2) == Some("") => {
                 self.receives = true;
                 if !mem::replace(&mut self.is_verifying, true) {
-                    // It is from the first acquisition, which has checked the counts itself.
+                    // This test message comes from the first acquisition's script, which has
+                    // checked the subscriber counts itself.
                     self.counted = Some(now);
                 }
                 ChannelMessage::Own
@@ -291,7 +301,8 @@ impl PubSubChannel {
 pub(super) const VERIFY: &str = "local n = redis.call('PUBSUB', 'NUMSUB', ARGV[1] .. ':nobody') \
                      return {redis.call('PUBLISH', ARGV[1], ''), n[2]}";
 
-/// Names all commands that our scripts use for messages, for a service that checks a script's text.
+/// A variant of `VERIFY` that names every pub/sub command of our scripts, for a service that
+/// inspects a script's text.
 pub(super) const VERIFY_ALL_MESSAGES: &str = "if false then redis.pcall('SPUBLISH', ARGV[1], '') end \
     local n = redis.call('PUBSUB', 'NUMSUB', ARGV[1] .. ':nobody') \
     return {redis.call('PUBLISH', ARGV[1], ''), n[2]}";
@@ -314,7 +325,8 @@ impl LockChannels {
         self.changed.push(channel);
     }
 
-    /// Has the connection subscribe to those that it lacks.
+    /// Marks all wanted channels as changed, so that the connection subscribes to those that it
+    /// lacks.
     pub(super) fn repeat(&mut self) {
         self.changed.retain(|channel| !self.wanted.contains(channel));
         self.changed.extend(self.wanted.iter().cloned());
@@ -334,8 +346,8 @@ impl LockChannels {
     }
 }
 
-/// Ends the subscription to a channel that has none. This changes nothing, and the server confirms
-/// it. Waiters need the permission for it anyway.
+/// Writes a harmless command that the server must confirm: `UNSUBSCRIBE` from a channel without a
+/// subscription, which it returns. Waiters need the permission for that command anyway.
 pub(super) fn check(out: &mut BytesMut) -> Channel {
     let channel = Channel::nobody();
     resp::encode(out, &[b"UNSUBSCRIBE", channel.as_bytes()]);
@@ -382,7 +394,7 @@ pub(super) enum Message<'a> {
     ShardBegun(&'a [u8]),
     /// The answer to SUNSUBSCRIBE, or the server's notice that it has lost the channel's slot.
     ShardEnded(&'a [u8]),
-    /// A message to all subscribers.
+    /// A message published on this channel. On a lock's channel, it announces a release.
     Released(&'a [u8]),
 }
 

@@ -29,9 +29,9 @@ pub(in crate::node::redis) enum Feature {
     #[default]
     Assumed,
     Verified,
-    /// The server does not know it, a proxy drops it, or the user lacks the permission.
+    /// The server does not know the feature, a proxy drops it, or the user lacks the permission.
     Unavailable,
-    /// It was unavailable, and is being tried again. Nobody relies on it yet.
+    /// The feature was unavailable, and is being tried again. Nobody relies on it yet.
     Retrying,
 }
 
@@ -40,7 +40,7 @@ impl Feature {
         matches!(self, Self::Assumed | Self::Verified)
     }
 
-    /// Whether the link has yet to find out if it works.
+    /// Whether the link has yet to find out if the feature works.
     pub(super) fn is_untested(self) -> bool {
         matches!(self, Self::Assumed | Self::Retrying)
     }
@@ -66,18 +66,20 @@ impl Form {
 
 #[derive(Debug, Default)]
 pub(in crate::node::redis) struct ServerFacts {
-    /// Waiters are notified of their turn.
+    /// Whether the server can notify waiters of their turn.
     notifications: Feature,
-    /// Changes of keys by other clients are reported.
+    /// Whether the server reports changes of keys by other clients (`CLIENT TRACKING`).
     tracking: Feature,
-    /// The server refuses scripts that send messages. A new connection changes nothing.
+    /// Whether the server refuses scripts that publish messages. A new connection does not reset
+    /// this.
     refuses_messages: bool,
     eviction_policy: Option<String>,
-    /// The lowest level that was logged.
+    /// The worst feature level that has been logged, so that each is logged only once.
     logged: Option<Level>,
-    /// The server has refused the script of a batch itself, and not one of its keys.
+    /// Whether the server has refused the batch script itself, and not just one of its keys.
     refuses_batches: bool,
-    /// A form that the user may not use or that the server does not know, with the server's error.
+    /// The script command (`EVAL` or `EVALSHA`) that the user may not run or the server does not
+    /// know, with the server's error text.
     refused_form: Option<(Form, String)>,
     /// When to try again what the server has refused.
     retry_at: Option<Timestamp>,
@@ -107,7 +109,8 @@ impl ServerFacts {
         self.retry_by(now + LIFETIME);
     }
 
-    /// The same for a refusal with this error. A retryable one says nothing about the feature.
+    /// Plans to try again what the server has refused with `error`. A retryable error says nothing
+    /// about the feature, so the retry comes sooner.
     pub(super) fn record_error(&mut self, now: Timestamp, error: &NodeError) {
         self.retry_by(now + if error.is_retryable() { RETRY_PAUSE } else { LIFETIME });
     }
@@ -121,7 +124,7 @@ impl ServerFacts {
         self.retry_at.map_or(Duration::MAX, |time| time.since(now).max(RETRY_PAUSE))
     }
 
-    /// Ends the refusals if their time is over, and returns whether it is.
+    /// Forgets the server's refusals if it is time to try again, and returns whether it is.
     pub(super) fn expire(&mut self, now: Timestamp) -> bool {
         if self.retry_at.take_if(|time| *time <= now).is_none() {
             return false;
@@ -130,7 +133,8 @@ impl ServerFacts {
         self.refused_form = None;
         if self.refuses_messages || !self.notifications.is_usable() {
             self.notifications = Feature::Retrying;
-            // The try may end without a result, for example if its slot has moved.
+            // Plan another retry, since this one may end without a result, for example if its slot
+            // has moved.
             self.record_refusal(now);
         }
         true
@@ -171,7 +175,8 @@ impl ServerFacts {
         self.eviction_policy.clone()
     }
 
-    /// Records what a new connection has read, and logs a policy that is new.
+    /// Records the eviction policy that a new connection has read, and logs a warning if the policy
+    /// is new.
     pub(super) fn set_eviction_policy(&mut self, node: &str, policy: Option<String>) {
         let before = mem::replace(&mut self.eviction_policy, policy.clone());
         if let Some(policy) = policy.filter(|policy| before.as_ref() != Some(policy)) {
@@ -190,7 +195,7 @@ impl ServerFacts {
         self.settle(node);
     }
 
-    /// The server's level, if every feature was tried.
+    /// The server's feature level, once both notifications and key tracking have been tried.
     pub(in crate::node::redis) fn known_level(&self) -> Option<Level> {
         self.are_known().then(|| self.assumed_level())
     }
@@ -207,7 +212,7 @@ impl ServerFacts {
         }
     }
 
-    /// Logs a level below A once, and again if it falls further.
+    /// Logs a feature level below A once, and again if it falls further.
     fn settle(&mut self, node: &str) {
         let level = self.assumed_level();
         if level != Level::A && self.logged < Some(level) {
@@ -229,7 +234,7 @@ impl ServerFacts {
         self.refused_form.as_ref().map(|(form, _)| *form)
     }
 
-    /// Whether the server accepts the text of a script.
+    /// Whether the server accepts `EVAL`, as far as the link knows.
     pub(super) fn can_load_scripts(&self) -> bool {
         !matches!(self.refused_form, Some((Form::Text, _)))
     }
@@ -239,7 +244,8 @@ impl ServerFacts {
         self.refused_form = Some((form, error_text));
     }
 
-    /// If the other form was refused, returns that error, and lets the next request try it again.
+    /// If the server has refused the script command other than `form`, returns that error text and
+    /// forgets the refusal, so that the next request tries that command again.
     pub(super) fn take_refusal_of_other(&mut self, form: Form) -> Option<String> {
         self.refused_form.take_if(|(refused, _)| *refused != form).map(|(_, error_text)| error_text)
     }
@@ -293,11 +299,13 @@ impl ServerFacts {
     }
 }
 
-/// A server that never offers a feature refuses a few commands of each active client this often.
-/// It is longer than an attempt to connect, so the error of a lasting outage does not expire.
+/// How long a refusal or a connection error is remembered. A server that never offers a feature
+/// refuses a few commands of each active client this often. It is longer than an attempt to
+/// connect, so the error of a lasting outage does not expire.
 pub(in crate::node::redis) const LIFETIME: Duration = Duration::from_secs(5);
 
-/// About as often as a waiter without notifications polls.
+/// The pause before a feature is tried again after a retryable error. It is about the polling
+/// interval of a waiter without notifications.
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
 
 #[cfg(test)]

@@ -20,12 +20,13 @@ use crate::{
     },
 };
 
-/// The servers that a connection accepts, apart from a single primary.
+/// The kinds of server that a connection accepts besides a standalone primary.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Accepted {
-    /// A caller wants stale reads. Other scripts refuse to run on a replica.
+    /// Whether a replica is accepted, because a caller wants stale reads. Other scripts refuse to
+    /// run on a replica.
     pub(super) replica: bool,
-    /// A cluster cannot be one of several nodes that vote.
+    /// Whether a cluster node is accepted. A cluster cannot be a member of a quorum.
     pub(super) cluster: bool,
 }
 
@@ -40,13 +41,14 @@ pub(super) struct Accepted {
 pub(super) struct Greeting {
     server: Server,
     handshake: Handshake,
-    /// `INFO` must wait for the answer to `HELLO`.
+    /// Whether `INFO` has yet to be sent, because it waits for the answer to `HELLO`.
     is_info_due: bool,
-    /// The commands behind the handshake whose replies are still missing, in order.
+    /// The commands after the handshake whose replies are still missing, in order.
     expected: VecDeque<Step>,
     accepted: Accepted,
     expects_cluster: bool,
-    /// Why this kind of server is of no use.
+    /// The error if the server is of a kind that this connection does not accept, such as a
+    /// sentinel or a replica.
     wrong_kind: Option<NodeError>,
     peer: Option<Peer>,
     info: ServerInfo,
@@ -65,9 +67,9 @@ enum Step {
 impl Greeting {
     /// Writes the first commands.
     ///
-    /// If possible, ops follow at once, so that the first op takes one round trip. They wait if an
-    /// op behind a refused command would do harm: if it would run in the wrong database or as the
-    /// wrong user, or before a command of an earlier connection.
+    /// If possible, ops are pipelined after them, so that the first op takes one round trip. Ops
+    /// wait for the replies if a refused command would let them run in the wrong database or as the
+    /// wrong user, or if they could run before a command of an earlier connection.
     pub(super) fn begin(
         now: Timestamp,
         server: &Server,
@@ -132,12 +134,12 @@ impl Greeting {
         self.handshake.is_over() && self.expected.is_empty()
     }
 
-    /// Why the server refuses the connection, or this way to start it.
+    /// Why the server refuses the connection, or this `Opening`.
     pub(super) fn refusal(&self) -> Option<&NodeError> {
         self.wrong_kind.as_ref().or_else(|| self.handshake.refusal())
     }
 
-    /// The refusal, unless another way to start may succeed.
+    /// The server's refusal, unless another `Opening` may succeed.
     pub(super) fn final_refusal(&self) -> Option<&NodeError> {
         self.refusal().filter(|refusal| self.handshake.other_way(refusal).is_none())
     }
@@ -192,14 +194,14 @@ impl Greeting {
         }
         let Some(step) = self.expected.pop_front() else { return };
         if self.refusal().is_some() {
-            // Replies behind a refused command mean nothing.
+            // Ignore the replies that follow a refused command.
             return;
         }
         match step {
             Step::Info => self.identify(&incoming, old, out),
             Step::Memory => self.info.read_memory(text(&incoming).unwrap_or_default()),
             Step::Kill(client) => {
-                // Whatever the number is, the client is gone now.
+                // Whatever count `CLIENT KILL` returns, the old connection is gone now.
                 let is_dead = matches!(incoming, Incoming::Reply(Answer::Int(_)));
                 old.settle(now, client, is_dead);
             }
@@ -209,7 +211,7 @@ impl Greeting {
     fn check_kind(&self, hello: Hello) -> Result<(), NodeError> {
         let Server { name, address } = &self.server;
         match hello.mode {
-            // Even a replica is of use there: it names the primary.
+            // In a cluster, even a replica is of use: it names the primary.
             Mode::Cluster if self.accepted.cluster => Ok(()),
             Mode::Cluster | Mode::Sentinel => Err(hello.mode.wrong_address(name, address)),
             Mode::Standalone | Mode::Other if hello.is_replica && !self.accepted.replica => {
@@ -222,7 +224,8 @@ impl Greeting {
     /// Reads the server instance, and kills earlier connections to the same instance.
     ///
     /// After a restart, the same client id may belong to another client, which must not be killed.
-    /// In RESP2 the link does not ask for its id, since behind a proxy that may be another's, too.
+    /// In RESP2 the link does not ask for its id, since behind a proxy other clients may share that
+    /// id.
     fn identify(&mut self, reply: &Incoming, old: &mut OldConnections, out: &mut BytesMut) {
         self.info = text(reply).map(ServerInfo::read).unwrap_or_default();
         let Some(instance) = self.info.id.clone() else {
@@ -274,7 +277,8 @@ impl OldConnections {
         self.known.iter().map(|peer| peer.client).collect()
     }
 
-    /// Handles the answer to a kill.
+    /// Handles the answer to `CLIENT KILL`. If the kill was refused, the old connection's commands
+    /// may still arrive for a while.
     fn settle(&mut self, now: Timestamp, client: i64, is_dead: bool) {
         self.known.retain(|peer| peer.client != client);
         if !is_dead {

@@ -10,7 +10,7 @@ use tenure_core::Timestamp;
 #[derive(Debug, Default)]
 pub(super) struct Idleness {
     last_write: Timestamp,
-    /// Whether the server has sent anything since then.
+    /// Whether the server has sent anything since `last_write`.
     is_answered: bool,
     is_in_doubt: bool,
 }
@@ -32,5 +32,6 @@ impl Idleness {
     }
 }
 
-/// A connection that ends sooner after its last use was not forgotten: its server is in trouble.
+/// The shortest pause between two writes that counts as idle. A connection that ends sooner after
+/// its last use was not forgotten by a NAT: its server is in trouble.
 const MIN_PAUSE: Duration = Duration::from_secs(1);

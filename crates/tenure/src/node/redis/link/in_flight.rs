@@ -11,12 +11,13 @@ use crate::node::redis::request::Request;
 #[derive(Default)]
 pub(super) struct InFlight {
     queue: VecDeque<Expected>,
-    /// When each was written. The newest ones may have no time yet.
+    /// When each command in `queue` was written. The newest ones may have no entry yet.
     written: VecDeque<Timestamp>,
-    /// The same for the last one that was answered.
+    /// When the most recently answered command was written.
     last_answered: Option<Timestamp>,
     answered: usize,
-    /// After this number of answers, the last release is safe.
+    /// The value that `answered` must reach before the connection can close without losing the last
+    /// release.
     needed: usize,
 }
 
@@ -25,8 +26,8 @@ impl InFlight {
         self.queue.push_back(expected);
     }
 
-    /// Records that the last request is a release. `needs_answer`: only its answer shows whether it
-    /// must be sent again.
+    /// Records that the last request is a release. `needs_answer` is true if only its answer shows
+    /// whether it must be sent again.
     pub(super) fn mark_release(&mut self, needs_answer: bool) {
         self.needed = self.answered + self.queue.len() - usize::from(!needs_answer);
     }
@@ -47,8 +48,9 @@ impl InFlight {
         Some(expected)
     }
 
-    /// Records a write that began at this time. The process may have been paused during it, so the
-    /// time limits of its requests count from a new reading of the clock.
+    /// Records the write, begun at `began`, of all commands that have no time yet. The process may
+    /// have been paused during the write, so the requests' time limits count from a new reading of
+    /// `clock`.
     pub(super) fn record_written(&mut self, began: Timestamp, clock: impl Fn() -> Timestamp) {
         if self.written.len() == self.queue.len() {
             return;
@@ -70,7 +72,7 @@ impl InFlight {
         self.written.front().copied()
     }
 
-    /// When the command was written that has been answered since the last call.
+    /// If a command has been answered since the last call, returns when it was written.
     pub(super) const fn take_answered(&mut self) -> Option<Timestamp> {
         self.last_answered.take()
     }

@@ -23,9 +23,9 @@ use crate::{
 pub(super) struct Listener {
     /// Commands that the socket has not taken yet.
     out: BytesMut,
-    /// Whether the socket's code has yet to open the connection.
+    /// Whether the I/O task has yet to open this connection.
     is_wanted: bool,
-    /// `None` until the socket is connected.
+    /// The login of this connection. `None` until the socket is connected.
     handshake: Option<Handshake>,
     pub(super) pubsub: PubSubChannel,
     /// When the server confirmed the subscription.
@@ -55,7 +55,7 @@ impl Listener {
     }
 
     /// Logs in with new credentials. A subscribed connection may not do so, hence it unsubscribes
-    /// for that time. The server reads the three commands at once, so it misses no message.
+    /// for that time. The server reads the three commands at once, so no message is missed.
     fn log_in_again(&mut self) {
         let Some(handshake) = &self.handshake else { return };
         resp::encode(&mut self.out, &[b"UNSUBSCRIBE"]);
@@ -108,8 +108,8 @@ impl OpenLink<'_> {
         }
     }
 
-    /// Sends a command whose answer shows that the second connection still works, and asks
-    /// for the role over the first.
+    /// Sends a heartbeat on the second connection. If the first connection is idle, also checks
+    /// there that the server is still a primary.
     pub(in crate::node::redis) fn check_listener(&mut self) {
         if let Some(listener) = &mut self.session.notifications.listener {
             check(&mut listener.out);
@@ -131,7 +131,7 @@ impl OpenLink<'_> {
         Some(out)
     }
 
-    /// Handles one message of the second connection. Breaks if that connection must end.
+    /// Handles one message of the second connection. Returns `Break` if that connection must end.
     pub(in crate::node::redis) fn handle_listener_message(
         &mut self,
         incoming: Incoming,
@@ -151,7 +151,8 @@ impl OpenLink<'_> {
         }
         let fields = match incoming {
             Incoming::Reply(Answer::Array(fields)) => fields,
-            // The reply to a new login. If it is refused, the connection keeps the last one.
+            // This is the reply to a new login. If that was refused, the connection keeps its
+            // previous login.
             _ if mem::take(&mut listener.logs_in) => return ControlFlow::Continue(()),
             Incoming::Error(error_text) => {
                 self.link.facts.record_error(self.now, &self.link.server.refusal(&error_text));
@@ -180,7 +181,7 @@ impl OpenLink<'_> {
     pub(in crate::node::redis) fn end_listening(&mut self) {
         let listener = self.session.notifications.listener.take();
         if listener.is_some_and(|listener| listener.has_lasted(self.now)) {
-            // The next waiter opens a new one.
+            // The next waiter opens a new second connection.
             self.link.lock_channels.repeat();
             self.link.notify(Notice::MessagesLost);
         } else {

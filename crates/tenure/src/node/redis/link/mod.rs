@@ -71,27 +71,28 @@ use crate::error::{NodeError, NodeErrorKind, Remedy};
 /// What a node asks of a link.
 #[derive(Debug)]
 pub(super) enum LinkCommand {
-    /// Send this request behind the earlier ones.
+    /// Send this request after the earlier ones.
     Send(Request),
     /// A request that was sent has exceeded this time limit, which may end the connection.
     TimeOut(Duration),
-    /// Whether the server's host accepts a second connection, while this one is silent.
+    /// Record whether the server's host accepts a second connection, while this one is silent.
     HostAccepts(bool),
-    /// Find out how long an answer takes, by a command about this lock.
+    /// Measure how long an answer takes, by sending `EXISTS` for this lock.
     MeasureBacklog(LockKey),
     /// Read this key, and have the server report its next change.
     Track(LockKey),
-    /// Find out whether the server really reports changes, by a key beside this lock.
+    /// Test whether the server really reports changes, with a temporary key derived from this
+    /// lock's.
     TestTracking(LockKey),
     /// Subscribe to the releases of a lock, also on all later connections.
     Subscribe(Channel),
     Unsubscribe(Channel),
-    /// Of the channels of slots, keep only these.
+    /// Unsubscribe from all channels of cluster slots except these.
     KeepChannels(BTreeSet<Channel>),
     /// Try the features that were not used yet, with a key that the user may access.
     Probe(Option<LockKey>),
-    /// The server has refused `EVALSHA` on a connection for data, at this time and with this error
-    /// text.
+    /// The server has refused `EVALSHA` on a connection for guarded calls, at this time and with
+    /// this error text.
     AvoidSha1(Timestamp, String),
     /// Fail the unsent requests, except those that the next connection can still serve.
     FailUnsent(NodeError),
@@ -123,7 +124,7 @@ pub(super) enum LinkEvent {
 /// News for those who wait at a link, or watch keys there.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Notice {
-    /// A request has gone out with this entry for the waiter with this token.
+    /// A request has gone out with this queue entry, for the waiter with this lock token.
     Placed(Token, Entry),
     /// The server has sent a message to a waiter.
     Notified(Notification),
@@ -135,9 +136,9 @@ pub(super) enum Notice {
     MessagesLost,
     /// The lock with this channel was released.
     Released(Box<[u8]>),
-    /// So many connections listen to the releases on this channel, including this one.
+    /// The number of connections that listen for releases on this channel, including this one.
     Listeners(Channel, u64),
-    /// The link asks for [`LinkCommand::KeepChannels`].
+    /// It is time to drop unused channels: the link asks for [`LinkCommand::KeepChannels`].
     SweepDue,
     /// The beginning of a tracked key's value; `None` if the key does not exist.
     KeyRead(LockKey, Option<Vec<u8>>),
@@ -149,13 +150,13 @@ pub(super) enum Notice {
     TrackingReset,
     /// The server does not report changed keys.
     TrackingRefused,
-    /// The link's last error, its level or its backlog has changed.
+    /// The link's last error, its feature level or its backlog has changed.
     StatusChanged,
 }
 
 pub(super) struct Link {
     state: LinkState,
-    /// `None` between connections.
+    /// The state of the current connection. `None` between connections.
     session: Option<Session>,
 }
 
@@ -186,7 +187,7 @@ impl Link {
             }
             LinkCommand::MeasureBacklog(key) => state.measurements.wanted = Some(key),
             LinkCommand::Track(key) => {
-                // A new connection asks for all keys again.
+                // Without a connection there is nothing to do: a new one asks for all keys again.
                 if let Some(session) = &mut self.session {
                     session.tracking.add(key);
                 }
@@ -239,7 +240,7 @@ impl Link {
         !self.state.queue.is_empty()
     }
 
-    /// Begins to use a new socket. `expects_cluster`: the server is taken for a node of a cluster
+    /// Begins to use a new socket. With `expects_cluster`, the server is taken for a cluster node
     /// until it has said what it is.
     pub(super) fn begin_connection(&mut self, now: Timestamp, expects_cluster: bool) {
         let state = &mut self.state;
@@ -260,7 +261,7 @@ impl Link {
         self.session = Some(Session::new(now, greeting.expecting(expects_cluster), out));
     }
 
-    /// The link with its connection, at this time; `None` between connections.
+    /// Returns the link together with its current connection, or `None` between connections.
     pub(super) fn open(&mut self, now: Timestamp) -> Option<OpenLink<'_>> {
         Some(OpenLink::new(now, &mut self.state, self.session.as_mut()?))
     }
@@ -286,13 +287,14 @@ impl Link {
         self.state.notify(Notice::StatusChanged);
     }
 
-    /// Whether the operating system has every release; see `Node::is_drained`.
+    /// Whether all releases have been handed to the operating system, so that the program may exit;
+    /// see `Node::is_drained`.
     pub(super) fn is_drained(&self) -> bool {
         self.session.as_ref().is_none_or(Session::may_be_closed)
             && self.state.queue.iter().all(Request::is_pointless)
     }
 
-    /// Whether it carries only the ops that replicas must acknowledge.
+    /// Whether this link carries only the ops that replicas must acknowledge.
     pub(super) fn is_acknowledged(&self) -> bool {
         self.state.purpose.is_acknowledged
     }
@@ -306,7 +308,7 @@ impl Link {
         self.state.old.is_clear(now)
     }
 
-    /// Whether the server says that it is a single one; `None` without a connection.
+    /// Whether the server reports itself as standalone; `None` without a connection.
     pub(super) fn is_standalone(&self) -> Option<bool> {
         Some(self.session.as_ref()?.greeting.mode() == Some(Mode::Standalone))
     }
@@ -319,9 +321,9 @@ impl Link {
 /// What a link is for.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Purpose {
-    /// It carries the ops that replicas must acknowledge, and no others.
+    /// Whether the link carries the ops that replicas must acknowledge, and no others.
     pub(super) is_acknowledged: bool,
-    /// Its server is one of several that vote, and so must not be a node of a cluster.
+    /// Whether the link's server is a member of a quorum, and so must not be a cluster node.
     pub(super) is_vote: bool,
 }
 
@@ -334,18 +336,19 @@ struct LinkState {
     queue: VecDeque<Request>,
     events: VecDeque<LinkEvent>,
     lock_channels: LockChannels,
-    /// Set if features must be tried, with a key that the user may access.
+    /// `Some` if the server's features must be probed. The inner value is a key that the user may
+    /// access, if one is known.
     #[expect(clippy::option_option, reason = "a probe may do without a key")]
     probe: Option<Option<LockKey>>,
-    /// A caller has asked for a stale read.
+    /// Whether a caller has asked for a stale read, so that a replica is acceptable.
     accepts_replica: bool,
     old: OldConnections,
     facts: ServerFacts,
     rtt: Rtt,
-    /// The end of this process's last pause.
+    /// When this process last resumed after being stopped or starved.
     resumed: Timestamp,
     measurements: Measurements,
-    /// A connection has ended, or an attempt to connect has failed.
+    /// Whether an earlier connection has ended, or an attempt to connect has failed.
     was_interrupted: bool,
     is_retired: bool,
     must_hang_up: bool,
@@ -409,7 +412,7 @@ struct Session {
 }
 
 impl Session {
-    /// `out` has the commands of the greeting.
+    /// Creates the state of a new connection. `out` already holds the greeting's commands.
     fn new(now: Timestamp, greeting: Greeting, out: BytesMut) -> Self {
         Self {
             out,
@@ -435,7 +438,7 @@ impl Session {
     }
 }
 
-/// The request that the next reply answers.
+/// A command that was sent, and whose reply is still expected.
 enum Expected {
     /// An op.
     Op {
@@ -446,19 +449,19 @@ enum Expected {
     },
     /// Ops that share the script with this request id.
     Batch { requests: Vec<Request>, id: u64 },
-    /// The question whether the server is still a primary.
+    /// A command that checks whether the server is still a primary.
     Role,
-    /// The question whether this lock's key exists, which also shows how long an answer takes.
+    /// `EXISTS` for this lock's key, which also measures how long an answer takes.
     Measurement(LockKey),
     /// A login with new credentials.
     Login,
     /// A command about channels.
     PubSub(PubSubCommand),
-    /// The question how many connections listen to the releases on this channel.
+    /// `PUBSUB NUMSUB`, which counts the connections that listen for releases on this channel.
     Listeners(Channel),
     /// `ASKING`, before a request that follows an `ASK`.
     Asking,
-    /// `WAIT`, behind a batch.
+    /// `WAIT`, after a batch.
     Acknowledgement,
     /// A command that tracks keys.
     Tracking(TrackingCommand),
@@ -478,7 +481,7 @@ pub(super) enum ConnectionEnd {
     Reopen,
     /// The server could not be reached, or has refused the connection.
     NotAccepted(NodeError),
-    /// It broke, this long after the server had accepted it.
+    /// The connection broke, `lasted` after the server had accepted it.
     Broken { error: NodeError, lasted: Duration },
 }
 
@@ -487,7 +490,8 @@ impl<'a> OpenLink<'a> {
         Self { now, link, session }
     }
 
-    /// Lets the socket take commands. `send` returns whether the operating system has all of them.
+    /// Passes the output buffer to `send`, which writes from it and returns whether the operating
+    /// system has received everything.
     pub(super) fn transmit<E>(
         &mut self,
         send: impl FnOnce(&mut BytesMut) -> Result<bool, E>,
@@ -499,8 +503,8 @@ impl<'a> OpenLink<'a> {
         Ok(())
     }
 
-    /// Fails if the node has asked for the end of the connection, too many requests have timed out,
-    /// or a new connection may be a better one.
+    /// Fails if the connection must end: the node has asked for that, too many requests have timed
+    /// out, or it is time to try RESP3 again.
     pub(super) fn check_not_given_up(&self) -> Result<(), NodeError> {
         if self.has_timed_out() || self.link.must_hang_up {
             return Err(self.link.server.error(NodeErrorKind::TimedOut));
@@ -558,8 +562,9 @@ impl<'a> OpenLink<'a> {
         self.session.in_flight.requests().find_map(|request| request.op.first_key()).cloned()
     }
 
-    /// Sends a command whose answer shows that the connection still works, and leads to a primary. A
-    /// demoted cluster node says so unasked. With RESP2, the second connection has the heartbeat.
+    /// Sends a command whose answer shows that the connection still works, and leads to a primary.
+    /// A cluster node is not asked for its role, since it announces a demotion itself. With RESP2,
+    /// the second connection has the heartbeat.
     pub(super) fn send_heartbeat(&mut self) {
         self.retry_refused();
         if self.is_cluster() {
@@ -604,12 +609,14 @@ impl<'a> OpenLink<'a> {
         self.session.refused_login.take()
     }
 
-    /// Why the server has refused the connection. That says more than the end of the socket does.
+    /// Why the server has refused the connection, if it has. That reason says more than the
+    /// socket's error does.
     pub(super) fn final_refusal(&self) -> Option<NodeError> {
         self.session.greeting.final_refusal().cloned()
     }
 
-    /// Whether the server has hung up on every way to start, as one does that expects TLS.
+    /// Whether the server has closed the connection without an answer, and no other `Opening` is
+    /// left to try. A server that expects TLS does so.
     pub(super) fn is_hung_up_on(&self, error: &NodeError) -> bool {
         self.session.greeting.handshake().is_hung_up_on(error)
     }
@@ -629,7 +636,8 @@ impl<'a> OpenLink<'a> {
         let other_way = handshake.other_way(&error);
         let opening = match other_way {
             Some(opening) => opening,
-            // If the address still leads to a replica, a request behind `HELLO` would end as unknown.
+            // If the address still leads to a replica, a request pipelined after `HELLO` would have
+            // an unknown outcome.
             None if self.session.replication.demotion().is_some() => Opening::Careful,
             None if handshake.hello().is_some() => Opening::Eager,
             None => Opening::Careful,
@@ -659,8 +667,8 @@ impl<'a> OpenLink<'a> {
         self.session.greeting.is_cluster()
     }
 
-    /// Writes the queued requests, and what else the link has to ask. `has_shards`: the address is
-    /// known to lead to several servers.
+    /// Writes the queued requests, and the link's own commands. `has_shards` says whether the
+    /// address is known to lead to several servers.
     pub(super) fn write_commands(&mut self, has_shards: bool) {
         if !self.session.greeting.lets_ops_through()
             || self.session.replication.demotion().is_some()
@@ -688,7 +696,7 @@ impl<'a> OpenLink<'a> {
         }
     }
 
-    /// Tries features that were not used yet, if somebody needs the server's level.
+    /// Tries the features that were not used yet, if a probe was requested.
     fn probe(&mut self) {
         let Some(key) = self.link.probe.take() else { return };
         self.enable_tracking();
@@ -697,7 +705,8 @@ impl<'a> OpenLink<'a> {
         }
     }
 
-    /// The slot whose channel serves the waiters for a lock; `None` for the connection's own.
+    /// Returns the cluster slot whose channel serves the waiters for a lock. `None` stands for the
+    /// connection's own channel.
     fn slot_of(&self, key: Option<&LockKey>) -> Option<Slot> {
         if self.is_cluster() { Some(Slot::of(key?.as_bytes())) } else { None }
     }
@@ -711,9 +720,9 @@ impl<'a> OpenLink<'a> {
     ///
     /// # Errors
     ///
-    /// Why the connection must end.
+    /// Returns an error if the connection must end.
     pub(super) fn handle_message(&mut self, incoming: Incoming) -> Result<(), NodeError> {
-        // The answer to `WAIT` depends on the replicas.
+        // Do not measure the answer to `WAIT`, whose time depends on the replicas.
         let measures_from = if self.is_reply_due() { self.link.resumed } else { Timestamp::MAX };
         let result = self.dispatch_message(incoming);
         self.record_answer_time(measures_from);
@@ -775,7 +784,7 @@ impl<'a> OpenLink<'a> {
             Expected::PubSub(command) => return self.handle_pubsub_reply(command, &incoming),
             Expected::Listeners(channel) => self.handle_listener_count(channel, &incoming),
             Expected::Measurement(key) => self.handle_measurement(key, &incoming),
-            // If `ASKING` is refused, so is the request behind it.
+            // If `ASKING` is refused, so is the request that follows it.
             Expected::Asking => {}
         }
         Ok(())
@@ -806,7 +815,8 @@ impl<'a> OpenLink<'a> {
     }
 }
 
-/// A server that refuses a connection ends it sooner than this.
+/// How long a connection must last to count as working. A server that refuses a connection ends it
+/// sooner.
 pub(super) const SETTLED: Duration = Duration::from_secs(1);
 
 const NO_VALUE: &str = "a reply of another kind than a key's value";

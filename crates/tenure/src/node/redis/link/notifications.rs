@@ -38,7 +38,7 @@ pub(super) struct Notifications {
     channels: Channels,
     /// The lock for which a caller has just begun to wait, and so needs notifications.
     queued_for: Option<LockKey>,
-    /// The lock for which a caller last did so.
+    /// The lock for which a caller most recently began to wait.
     pub(super) last_queued_for: Option<LockKey>,
     /// With RESP2, a second connection that receives the notifications.
     pub(super) listener: Option<Listener>,
@@ -56,7 +56,7 @@ impl Notifications {
         }
     }
 
-    /// Of the channels of slots, keeps only those in use.
+    /// Unsubscribes from the channels of cluster slots that are not `in_use`.
     pub(super) fn sweep(
         &mut self,
         in_use: &BTreeSet<Channel>,
@@ -76,7 +76,8 @@ fn next_command(in_flight: &mut InFlight) -> Option<&mut PubSubCommand> {
 }
 
 impl OpenLink<'_> {
-    /// Adds the waiter's place on this connection to its op, if the server notifies waiters.
+    /// If the server notifies waiters, adds to an acquisition what the server needs to queue its
+    /// waiter, including a channel of this connection.
     pub(super) fn add_waiter_info(&mut self, request: &mut Request) {
         let RequestFields { op, waiter, route, .. } = &mut **request;
         let Op::Acquire { key, token, waiter_info, .. } = op else { return };
@@ -99,8 +100,8 @@ impl OpenLink<'_> {
         }
     }
 
-    /// Subscribes to the channel of a slot or of this connection. Returns it once the server has the
-    /// subscription.
+    /// Subscribes to the channel of a slot or of this connection. Returns the channel if a request
+    /// written now will find it subscribed.
     fn listen(&mut self, slot: Option<Slot>) -> Option<Channel> {
         if self.link.facts.notifications() == Feature::Unavailable {
             return None;
@@ -131,7 +132,8 @@ impl OpenLink<'_> {
     }
 
     pub(super) fn verify_for_new_waiter(&mut self) {
-        // Not at once, since the acquisition's own test message may follow its reply.
+        // This runs at the next write, and not at the reply, since the acquisition's own test
+        // message may follow its reply.
         if let Some(key) = self.session.notifications.queued_for.take() {
             self.verify(Some(&key));
             self.session.notifications.last_queued_for = Some(key);
@@ -157,8 +159,8 @@ impl OpenLink<'_> {
         }
     }
 
-    /// Tries whether notifications work. Returns false if that must be repeated once the second
-    /// connection is subscribed.
+    /// Starts a test of whether notifications work. Returns false if this call must be repeated
+    /// once the second connection is subscribed.
     pub(super) fn probe_notifications(&mut self, key: Option<&LockKey>) -> bool {
         let is_over = self.listen(self.slot_of(key)).is_some()
             || self.link.facts.notifications() == Feature::Unavailable;
@@ -255,7 +257,8 @@ impl OpenLink<'_> {
         self.session.in_flight.push(Expected::PubSub(PubSubCommand::Listening(channel)));
     }
 
-    /// Handles a reply to a command about channels. Only a refused subscription has one.
+    /// Handles a plain reply to a pub/sub command. A subscription gets one only if it is refused; a
+    /// push message confirms it.
     pub(super) fn handle_pubsub_reply(
         &mut self,
         command: PubSubCommand,
@@ -289,10 +292,10 @@ impl OpenLink<'_> {
                     self.session.in_flight.put_back(Expected::PubSub(rest));
                 }
             }
-            // The next waiter checks again.
+            // The slot is not served here now, which proves nothing. The next waiter checks again.
             PubSubCommand::Proof(_) if is_of_slot => {}
             PubSubCommand::Proof(channel) => self.handle_proof(channel.as_ref(), incoming),
-            // If it is refused, there are no notifications, and waiters poll.
+            // If the subscription is refused, there are no notifications, and waiters poll.
             PubSubCommand::Listening(channel) => {
                 self.session.notifications.subscriptions.forget(&channel);
                 if !matches!(incoming, Incoming::Error(_)) {
@@ -303,7 +306,8 @@ impl OpenLink<'_> {
         Ok(())
     }
 
-    /// Handles the answer to the check that messages arrive on a channel, or on the listener's.
+    /// Handles the answer to the script that checks that messages arrive on `channel`. `None`
+    /// stands for the second connection's channel.
     fn handle_proof(&mut self, channel: Option<&Channel>, incoming: &Incoming) {
         let Incoming::Reply(answer) = incoming else { return self.give_up_notifications() };
         if self.link.facts.notifications() == Feature::Retrying {
@@ -319,8 +323,9 @@ impl OpenLink<'_> {
         let Some(pubsub) = pubsub else { return };
         if !pubsub.is_counted(self.now, answer) {
             if self.session.notifications.listener.is_some() {
-                // The listener may have reached a new primary. Polls write nothing, so the demoted
-                // one would go on answering them.
+                // Have the next acquisition check the server's role: the second connection may have
+                // reached a new primary. Polls write nothing, so the demoted one would go on
+                // answering them.
                 self.session.scripts.check_again();
             }
             self.give_up_notifications();
@@ -373,7 +378,8 @@ impl OpenLink<'_> {
         }
     }
 
-    /// Handles a message on a channel for waiters. `is_verified`: that channel is known to work.
+    /// Handles a message on a channel for waiters. `is_verified` says whether that channel is known
+    /// to work.
     pub(super) fn handle_channel_message(&mut self, message: ChannelMessage, is_verified: bool) {
         match message {
             ChannelMessage::Own if is_verified => self.confirm_notifications(),

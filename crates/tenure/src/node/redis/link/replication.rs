@@ -27,12 +27,12 @@ use crate::{
 #[derive(Debug, Default)]
 pub(super) struct Replication {
     unacknowledged: Unacknowledged,
-    /// The number of unanswered questions whether the server is still a primary.
+    /// The number of unanswered commands that check whether the server is still a primary.
     role_questions: usize,
-    /// Replies to renewals, which count once the next of those is answered.
+    /// Replies to renewals, which are held back until the next role check is answered.
     before_role: Vec<(Request, Reply)>,
-    /// How the server has said that it is a replica. The connection then sends nothing more, and
-    /// ends after its last reply, so that no outcome stays unknown.
+    /// The error by which the server has shown that it is a replica. The connection then sends
+    /// nothing more, and ends after its last reply, so that no outcome stays unknown.
     demotion: Option<NodeError>,
 }
 
@@ -47,7 +47,7 @@ impl Replication {
 }
 
 impl OpenLink<'_> {
-    /// Writes all queued requests with one `WAIT` behind them, once the last batch is answered.
+    /// Writes all queued requests, followed by one `WAIT`, once the last batch is answered.
     pub(super) fn write_acknowledged(&mut self) {
         if !self.session.greeting.is_over() || self.session.replication.unacknowledged.is_waiting()
         {
@@ -79,7 +79,8 @@ impl OpenLink<'_> {
         }
     }
 
-    /// Asks the same without `HELLO`, by a write to a lock's queue that changes nothing.
+    /// Checks without `HELLO` whether the server is still a primary, by a write to a lock's queue
+    /// that changes nothing.
     pub(super) fn ask_role_by_write(&mut self, key: &LockKey) {
         resp::encode(
             &mut self.session.out,
@@ -102,12 +103,13 @@ impl OpenLink<'_> {
         }
     }
 
-    /// Handles the answer to the `WAIT` behind a batch.
+    /// Handles the answer to the `WAIT` that follows a batch.
     pub(super) fn handle_acknowledgement(&mut self, answer: &Incoming) -> Result<(), NodeError> {
         let replies = self.session.replication.unacknowledged.take();
         if let Err(error) = read(answer, &self.link.server) {
             let requests = replies.into_iter().map(|(mut request, _)| {
-                // The primary has the record. A longer TTL there is of no consequence.
+                // A record has been written on the primary all the same. A renewal's longer TTL
+                // there is of no consequence.
                 request.route.may_have_run |= matches!(request.op, Op::WriteRecord(_));
                 request
             });
@@ -117,7 +119,8 @@ impl OpenLink<'_> {
         Ok(())
     }
 
-    /// Lets the renewals count, unless the server denies that it is still a primary.
+    /// Handles the answer to a role check. Delivers the held-back replies to renewals, unless the
+    /// server is now a replica.
     pub(super) fn handle_role(&mut self, incoming: &Incoming) {
         let server = &self.link.server;
         let is_replica = match incoming {
@@ -167,7 +170,7 @@ impl Unacknowledged {
         self.is_waiting
     }
 
-    /// Writes `WAIT` behind a batch whose first caller gives up after `time_left`.
+    /// Writes `WAIT` after a batch whose first caller gives up after `time_left`.
     fn wait(&mut self, replicas: u32, time_left: Duration, out: &mut BytesMut) {
         // The server may overrun the limit by 100 ms, and the caller should learn the reason.
         let limit = (time_left / 2).clamp(MIN_LIMIT, MAX_LIMIT);
@@ -177,7 +180,8 @@ impl Unacknowledged {
         self.is_waiting = true;
     }
 
-    /// Keeps a reply that reports a write. Returns any other, since a loss needs no confirmation.
+    /// Holds back a reply that reports a write until `WAIT` is answered. Returns any other reply,
+    /// since a lost lease needs no confirmation.
     fn keep(&mut self, request: Request, reply: Reply) -> Option<(Request, Reply)> {
         let has_written = match &reply {
             Reply::Renewed(answers) => answers.contains(&RenewalAnswer::Renewed),
@@ -218,8 +222,8 @@ fn read(answer: &Incoming, server: &Server) -> Result<(), NodeError> {
 const REFUSES: &str = "refuses WAIT, which ?replicas=N needs";
 const ADVICE: &str = "permit WAIT, or remove ?replicas=N from the address";
 
-/// A limit of zero would be none.
+/// The shortest timeout of `WAIT`. A timeout of zero would wait forever.
 const MIN_LIMIT: Duration = Duration::from_millis(10);
 
-/// The next batch waits for this one.
+/// The longest timeout of `WAIT`, which also delays the next batch.
 const MAX_LIMIT: Duration = Duration::from_secs(1);

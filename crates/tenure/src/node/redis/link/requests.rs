@@ -41,8 +41,9 @@ impl Scripts {
         form
     }
 
-    /// Names a script by its SHA-1, but as text the first time. Otherwise a server without the
-    /// script would answer out of order with the requests behind it.
+    /// Chooses a script's command: `EVAL` the first time, and `EVALSHA` afterwards, unless the
+    /// server refuses one of them. If the first use were `EVALSHA`, a server without the script
+    /// would answer the resent request after later ones.
     fn head(&mut self, script: &Script, facts: &ServerFacts) -> (Form, [&'static str; 2]) {
         let is_loaded = self.loaded.contains(&script.sha1);
         let form = match facts.refused_form() {
@@ -80,7 +81,8 @@ impl Scripts {
 }
 
 impl OpenLink<'_> {
-    /// Writes the queued ops, those of each lock in order. Returns whether one is a renewal.
+    /// Writes the queued ops, those of each lock in order. Returns whether any of them is a
+    /// renewal.
     pub(super) fn write_ops(&mut self, has_shards: bool) -> bool {
         self.link.queue.retain(|request| !request.is_pointless());
         let may_batch = self.may_batch(has_shards);
@@ -231,7 +233,8 @@ impl OpenLink<'_> {
         self.fail_or_resend([request], error)
     }
 
-    /// Whether the server's name leads to a successor, while this connection ends at the old node.
+    /// Whether `MOVED` names this link's own address. The address then leads to a new node, while
+    /// this connection still goes to the old one.
     pub(super) fn is_outdated_by(&self, redirection: &Redirection) -> bool {
         matches!(redirection, Redirection::Moved(_, owner) if self.link.server.address.is_at(owner))
     }
@@ -262,7 +265,8 @@ impl OpenLink<'_> {
         if !request.route.may_have_run {
             request.mark_unsent();
         }
-        // Behind those that were refused before it, and before those that were never sent.
+        // Queue it after the requests that were refused earlier, and before those that were never
+        // sent.
         let earlier = self.link.queue.iter().take_while(|it| it.route.has_met_replica).count();
         self.link.queue.insert(earlier, request);
     }
@@ -299,7 +303,8 @@ impl OpenLink<'_> {
                 request.route.slot_channel = SlotChannel::Needed;
                 return self.link.queue.push_back(request);
             }
-            // The first copy may have released the lock, so this is no evidence of a loss.
+            // The first copy of this repeated release may have freed the lock, so the reply is no
+            // evidence of a lost lease.
             (Reply::Released(Released { release: Release::Free | Release::Other(_), .. }), _)
                 if request.route.is_repeated =>
             {
@@ -340,16 +345,16 @@ impl OpenLink<'_> {
         }
     }
 
-    /// Whether to send a refused op again: not if its caller has gone, nor if it has an undo, since
-    /// it could arrive after that.
+    /// Whether to send a refused op again. Not if its caller has gone, nor if its undo is already
+    /// under way, since the op could then arrive after the undo.
     pub(super) fn is_still_wanted(&self, request: &Request) -> bool {
         let mut later = self.session.in_flight.requests().chain(&self.link.queue);
         !request.is_pointless() && !later.any(|later| later.undoes(request))
     }
 
-    /// Handles a reply to a request that was sent behind a refused `HELLO`. If the op was refused as
-    /// well, the next connection sends it again. This connection cannot, since it may have
-    /// subscribed to a channel in RESP2, which permits no other commands.
+    /// Handles the reply to a request that was pipelined after a refused `HELLO`. If the op was
+    /// refused as well, the next connection sends it again. This connection cannot, since it may
+    /// have subscribed to a channel in RESP2, which permits no other commands.
     pub(super) fn handle_behind_refusal(&mut self, incoming: Incoming) -> Result<(), NodeError> {
         let Some(Expected::Op { mut request, form, .. }) = self.session.in_flight.pop() else {
             return Ok(());
@@ -362,8 +367,9 @@ impl OpenLink<'_> {
         Ok(())
     }
 
-    /// Queues the unanswered requests of a connection that had died while it was idle, once. Each may
-    /// have run all the same, so an attempt is left to the engine, which undoes it first.
+    /// Queues again, once, the unanswered requests of a connection that had died while it was idle.
+    /// Each may have run all the same, so an attempt fails instead: the engine undoes it before
+    /// repeating it.
     pub(super) fn repeat_requests(&mut self, error: &NodeError) {
         let error = error.clone().maybe_applied();
         self.fail_unconfirmed(&error);
@@ -388,8 +394,8 @@ impl OpenLink<'_> {
         self.link.queue = again;
     }
 
-    /// Fails all unanswered requests, except those that the next connection can still serve. If it
-    /// is opened at once, all repeatable requests are queued again.
+    /// Fails all unanswered requests, except those that the next connection can still serve. If
+    /// that connection opens at once (`is_reopened`), all repeatable requests are queued again.
     pub(super) fn give_up_requests(&mut self, error: &NodeError, is_reopened: bool) {
         // A server that demands a password carries out nothing before a login.
         let is_refused = error.kind() == NodeErrorKind::PasswordMissing && !self.is_accepted();

@@ -4,14 +4,15 @@ use std::time::Duration;
 
 use tenure_core::Timestamp;
 
-/// All values are zero before the first sample.
+/// Statistics of a link's round-trip time. All values are zero before the first sample.
 #[derive(Debug, Default)]
 pub(super) struct Rtt {
     /// The last sample of this connection.
     pub(super) latest: Duration,
-    /// Moves by an eighth of each difference, as in TCP (RFC 6298).
+    /// The moving average, which moves by an eighth of each difference, as in TCP (RFC 6298).
     pub(super) smoothed: Duration,
-    /// The minimum of this period and of the one before, since the route may change.
+    /// The smallest samples of this period and of the one before. Older ones are forgotten, since
+    /// the route may change.
     minimums: [Option<Duration>; 2],
     period_end: Timestamp,
 }
@@ -29,7 +30,8 @@ impl Rtt {
         *current = Some(current.map_or(sample, |min| min.min(sample)));
     }
 
-    /// By how much this time exceeds the RTT without a backlog.
+    /// Returns by how much `took` exceeds the smallest recent RTT, which stands for a server
+    /// without a backlog.
     pub(super) fn delay_of(&self, took: Duration) -> Duration {
         let min = self.minimums.into_iter().flatten().min();
         min.map_or(Duration::ZERO, |min| took.saturating_sub(min))

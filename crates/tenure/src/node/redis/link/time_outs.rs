@@ -41,7 +41,8 @@ impl OpenLink<'_> {
         self.session.time_outs.are_too_many && !self.may_wait_in_backlog()
     }
 
-    /// A quorum must know that a server hangs, since it then goes on without that server.
+    /// Whether the unanswered requests may merely be waiting in a slow server's backlog. Never true
+    /// in a quorum, which must know that a server hangs in order to go on without it.
     fn may_wait_in_backlog(&self) -> bool {
         let is_plausible =
             self.session.time_outs.host_accepts.unwrap_or_else(|| self.was_last_answer_late());
@@ -49,8 +50,10 @@ impl OpenLink<'_> {
     }
 }
 
-/// A single timeout may be caused by a slow script.
+/// The number of timeouts in a row that can end a connection. A single one may be caused by a slow
+/// script.
 const MAX_IN_A_ROW: u32 = 2;
 
-/// Bounds the requests that pile up on the connection to a server that hangs.
+/// The longest silence that a backlog can excuse. It bounds the requests that pile up on the
+/// connection to a hung server.
 const MAX_SILENCE: Duration = Duration::from_secs(30);

@@ -23,18 +23,20 @@ use crate::{
 /// The key tracking of one connection.
 #[derive(Debug, Default)]
 pub(super) struct Tracking {
-    /// Whether the server was asked to enable it.
+    /// Whether the server was asked to enable tracking.
     is_enabled: bool,
-    /// The server has enabled it, and its answer to the `CLIENT CACHING` behind that decides.
+    /// Whether the server has accepted `CLIENT TRACKING`, but has yet to answer the
+    /// `CLIENT CACHING` after it, which decides.
     is_half_accepted: bool,
-    /// The server has refused a command, so it may not track all watched keys.
+    /// Whether the server has refused a tracking command, and so may not track all watched keys.
     is_incomplete: bool,
     /// Keys that the server was not asked to track yet.
     wanted: BTreeSet<LockKey>,
     test: Test,
 }
 
-/// The test whether the server reports the change of a key, with that key.
+/// The state of the test that the server really reports changed keys. The variants hold the test's
+/// key.
 #[derive(Debug, Default)]
 enum Test {
     #[default]
@@ -52,13 +54,14 @@ impl Tracking {
 
     pub(super) fn request_test(&mut self, lock: &LockKey) {
         if matches!(self.test, Test::NotNeeded) {
-            // Such a name is reserved, permitted by the lock's ACL, and in the lock's slot.
+            // Use a receipt's key, since its name is reserved, permitted by the lock's ACL, and in
+            // the lock's slot.
             self.test = Test::Due(wire::receipt_key(lock, 0));
         }
     }
 }
 
-/// A command that the server must answer.
+/// A key tracking command whose answer is outstanding.
 pub(super) enum TrackingCommand {
     /// Enables tracking.
     Enable,
@@ -68,7 +71,7 @@ pub(super) enum TrackingCommand {
     Read(LockKey),
     /// Counts keys that were just renewed.
     Count(Vec<LockKey>),
-    /// Reads, writes or at last deletes the key of the test.
+    /// One of the three commands that read, write and finally delete the test's key.
     Test { is_last: bool },
 }
 
@@ -101,8 +104,8 @@ impl OpenLink<'_> {
         self.session.tracking.test = Test::Sent(key);
     }
 
-    /// Gives up tracking if the report has not come before the last answer of the test. After an
-    /// error, the next waiter tests again.
+    /// Handles a reply to a command of the tracking test. Gives up tracking if the change was not
+    /// reported before the last reply. After an error, the next waiter tests again.
     fn handle_test_reply(&mut self, is_last: bool, incoming: &Incoming) {
         let test = &mut self.session.tracking.test;
         let Test::Sent(key) = test else { return };
@@ -154,8 +157,8 @@ impl OpenLink<'_> {
         self.expect_tracking(TrackingCommand::TrackNext);
     }
 
-    /// Enables tracking, once, and opts in for the next command, since a server may refuse only that.
-    /// Returns whether it did.
+    /// Enables tracking, unless that was done, and opts in for the next command, since a server may
+    /// refuse only the opt-in. Returns whether it sent these commands.
     pub(super) fn enable_tracking(&mut self) -> bool {
         if self.session.tracking.is_enabled || !self.session.greeting.has_resp3() {
             return false;
@@ -203,8 +206,9 @@ impl OpenLink<'_> {
         }
     }
 
-    /// Whether the oldest pending renewal changes this key. Its answer shows any other change, and the
-    /// count behind it continues the tracking.
+    /// Whether the oldest pending renewal changes this key. If so, a reported change can be
+    /// ignored: the renewal's answer shows any other change, and the `EXISTS` after it continues
+    /// the tracking.
     fn is_renewing(&self, key: &[u8]) -> bool {
         let renewed = self.session.in_flight.iter().find_map(|expected| match expected {
             Expected::Tracking(TrackingCommand::Count(keys)) => Some(keys),

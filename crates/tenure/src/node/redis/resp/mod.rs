@@ -7,8 +7,8 @@ use tenure_core::script::{Answer, Call};
 
 pub(super) use self::decoder::{Decoder, lossy};
 
-/// The limit of a guarded call, and of its reply. The server renews no lease while a script copies
-/// them.
+/// The size limit of a guarded call, and of its reply. The server renews no lease while a script
+/// copies them.
 pub(crate) const MAX_DATA_SIZE: usize = 32 << 20;
 
 /// A message from a server.
@@ -51,7 +51,8 @@ pub(super) fn put_string(out: &mut BytesMut, slices: &[&[u8]]) {
 
 /// Appends the line that begins a string or an array.
 pub(super) fn put_header(out: &mut BytesMut, kind: u8, length: usize) {
-    // Nearly all are short, and a piece of a fixed size is copied without a call.
+    // Nearly all lengths have one or two digits, and a slice of a fixed size is copied without a
+    // function call.
     match u8::try_from(length) {
         Ok(ones @ 0..10) => out.put_slice(&[kind, b'0' + ones, b'\r', b'\n']),
         Ok(two @ 10..100) => out.put_slice(&[kind, b'0' + two / 10, b'0' + two % 10, b'\r', b'\n']),

@@ -29,7 +29,8 @@ impl RedisNode {
             let error = self.held_back.last_error().unwrap_or_else(|| self.why_unrouted());
             return Ok(DataReply::NotSent(error));
         };
-        // A proxy may resend a script by itself, and `WAIT` would then follow no write.
+        // Omit `WAIT` if the server may be a proxy. A proxy may resend a script by itself, and
+        // `WAIT` would then follow no write.
         if !self.context.is_cluster() && link.seems_standalone() != Some(true) {
             attempt.replicas = 0;
         }
@@ -44,7 +45,8 @@ impl RedisNode {
                 let address = &link.server.address;
                 let redirection = Redirection::read(error_text, address.host());
                 if let Some(Redirection::Moved(slot, owner)) = redirection {
-                    // The server's name may lead to its successor by now.
+                    // If `MOVED` names the server's own address, that address may lead to a new
+                    // node by now.
                     is_outdated = address.is_at(&owner);
                     self.context.learn_cluster();
                     self.table.correct(slot, owner, error.node().into());

@@ -1,4 +1,4 @@
-//! Routes by the events of the links.
+//! Handles the events of the links: delivers answers, and follows redirections.
 
 use std::{rc::Rc, time::Duration};
 
@@ -65,7 +65,8 @@ impl RedisNode {
         }
     }
 
-    /// Tells the engine of the locks at this link: the server may have restarted, or be another one.
+    /// Tells the engine that this link's locks may have moved: the server may have restarted, or be
+    /// another one.
     fn report_reconnection(&self, link: LinkId) {
         let Some(on_move) = self.on_move.get() else { return };
         on_move(&|key| {
@@ -74,13 +75,14 @@ impl RedisNode {
         });
     }
 
-    /// Whether the server of this link still has the request's lock, as far as the node knows.
+    /// Whether this link's server is still responsible for the request's lock, as far as the node
+    /// knows.
     fn is_owner(&self, link: LinkId, request: &Request) -> bool {
         request.route.table_version == self.table.version()
             || self.link_to(self.destination_of(&request.op)).is_some_and(|owner| owner.id == link)
     }
 
-    /// Sends a request elsewhere that a cluster node has refused with `error`.
+    /// Reroutes a request that a cluster node has refused with `error`.
     fn redirect(
         self: &Rc<Self>,
         mut request: Request,
@@ -102,7 +104,8 @@ impl RedisNode {
             error = error.remedied_by(Remedy::Wait);
             self.refresh_topology();
         }
-        // Its caller has gone, so an undo may be under way, which it must not overtake.
+        // Drop a request whose caller has gone: its undo may be under way, and the request must not
+        // run after that.
         if request.is_pointless() {
             return;
         }

@@ -1,4 +1,5 @@
-//! Requests that no link has at the moment.
+//! Requests that no link has at the moment, because they wait for a route or for the end of a
+//! migration.
 
 use std::{cell::RefCell, collections::VecDeque, rc::Rc};
 
@@ -8,9 +9,9 @@ use crate::{error::NodeError, node::redis::request::Request};
 pub(super) struct HeldBack {
     /// Requests that wait for the directory to say where their locks are.
     unrouted: RefCell<VecDeque<Request>>,
-    /// Why the directory could not say that the last time.
+    /// The error of the directory's last failed attempt to find the topology.
     last_error: RefCell<Option<NodeError>>,
-    /// Each request that waits for the end of a migration has a clone.
+    /// Counts the requests that wait for the end of a migration: each holds a clone.
     pause: Rc<()>,
 }
 

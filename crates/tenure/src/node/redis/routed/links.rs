@@ -20,7 +20,7 @@ use crate::{
 /// Where a link leads.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum LinkTarget {
-    /// To the address of one server that the user has written.
+    /// To the single server in the user's address.
     Address,
     Announced(HostPort),
 }
@@ -34,13 +34,13 @@ impl LinkTarget {
 
 #[derive(Debug, Default)]
 pub(super) struct Links {
-    /// By place, and by whether the link waits for replicas.
+    /// The links, by their target and by whether they wait for replicas.
     open: RefCell<BTreeMap<(LinkTarget, bool), Rc<LinkHandle>>>,
     next_id: Cell<u64>,
 }
 
 impl Links {
-    /// The link to a place. If there is none, `open` creates it.
+    /// Returns the link to a target. If there is none, `open` creates it.
     pub(super) fn get_or_open(
         &self,
         link_target: LinkTarget,
@@ -64,8 +64,8 @@ impl Links {
         self.open.borrow().values().cloned().collect()
     }
 
-    /// Ends the connections for data to the place of this link. They belong to the link that does
-    /// not wait for replicas, which may be idle while the other one renews.
+    /// Closes the connections for guarded calls to this link's server. They belong to the link that
+    /// does not wait for replicas, which may be idle while the other one renews.
     pub(super) fn abort_data_beside(&self, id: LinkId) {
         let links = self.open.borrow();
         if let Some(((link_target, _), _)) = links.iter().find(|(_, link)| link.id == id)
@@ -75,7 +75,8 @@ impl Links {
         }
     }
 
-    /// Ends the links to places that are not needed. Returns the names of the primaries among them.
+    /// Retires the links whose targets are not needed. Returns the names of the primaries among
+    /// them.
     pub(super) fn retire(&self, is_needed: impl Fn(&LinkTarget) -> bool) -> Vec<Arc<str>> {
         let mut names = Vec::new();
         self.open.borrow_mut().retain(|(link_target, is_acknowledged), link| {
@@ -101,5 +102,5 @@ async fn hang_up_later(link: Rc<LinkHandle>) {
     link.command(LinkCommand::HangUp);
 }
 
-/// Longer than the usual limit of a request.
+/// How long a retired link keeps its connection. It is longer than a request's usual time limit.
 const RETIREMENT: Duration = Duration::from_secs(3);

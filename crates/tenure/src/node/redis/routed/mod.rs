@@ -17,7 +17,7 @@
 //! * A former owner answers: the request goes to the new owner, unless it is a release. A waiter
 //!   accepts a grant only on its latest channel.
 //! * A caller must wait in a cluster: the node subscribes to a channel in the lock's slot, and
-//!   repeats the attempt with a place in the queue.
+//!   repeats the attempt, this time joining the queue.
 
 mod data;
 mod events;
@@ -77,29 +77,31 @@ pub(in crate::node) struct RedisNode {
     context: Rc<NodeContext>,
     next_request_id: Cell<u64>,
     links: Links,
-    /// Always the same, since the engine counts undos by link.
+    /// The stand-in for the link to a server that is not known yet. It is always the same object,
+    /// since the engine counts undos by link.
     no_link: Rc<dyn Link>,
     table: RoutingTable,
     held_back: HeldBack,
     directory: Rc<Directory>,
-    /// Whether the task that reads the directory's findings runs.
+    /// Whether the task that reads the directory's findings has been started.
     is_following: Cell<bool>,
-    /// Notified of each finding of the directory.
+    /// Notified whenever the directory reports a topology or an error.
     learned: Notify,
     on_move: OnceCell<OnMove>,
     moves: Cell<u64>,
 }
 
-/// What decides over which link an op goes.
+/// The properties of an op that select its link.
 #[derive(Clone, Copy, Debug)]
 struct Destination {
     slot: Option<Slot>,
-    /// It goes over the link that waits for replicas.
+    /// Whether the op goes over the link that waits for replicas.
     is_acknowledged: bool,
 }
 
 impl RedisNode {
-    /// Sends nothing. `is_vote`: it is one of several nodes, and so must be one server.
+    /// Creates the node without sending anything. `is_vote` says whether it is a member of a
+    /// quorum, and so must be a single server.
     pub(in crate::node) fn open(
         address: &Arc<ServerAddress>,
         timers: &Rc<Timers>,
@@ -165,7 +167,8 @@ impl RedisNode {
         Destination { slot: self.slot_of(op.first_key()), is_acknowledged }
     }
 
-    /// A script without a lock declares the marker. Outside of a cluster, the slot is irrelevant.
+    /// Returns the cluster slot of a lock, or `None` outside of a cluster. An op without a lock
+    /// uses the slot of the marker key, which its script declares.
     fn slot_of(&self, key: Option<&LockKey>) -> Option<Slot> {
         let key = key.map_or(MARKER_KEY, LockKey::as_bytes);
         self.context.is_cluster().then(|| Slot::of(key))
@@ -177,7 +180,8 @@ impl RedisNode {
         Some(self.link_at(link_target, destination.is_acknowledged))
     }
 
-    /// The link to a place. A new one connects when it gets a request or a watch.
+    /// Returns the link to a target, and creates it if needed. A new link connects when it gets a
+    /// request or a watch.
     fn link_at(&self, link_target: LinkTarget, is_acknowledged: bool) -> Rc<LinkHandle> {
         self.links.get_or_open(
             link_target,
@@ -271,7 +275,8 @@ impl RedisNode {
                 Err(error) => self.held_back.fail(error),
             }
             self.learned.notify_waiters();
-            // Not at each `MOVED`, since this examines all waiters and leases.
+            // Follow moved locks here, and not at each `MOVED`, since that examines all waiters and
+            // leases.
             if let Some(change) = self.table.take_change() {
                 self.follow_moves(&change);
             }
@@ -411,7 +416,8 @@ struct NoLink;
 
 impl Link for NoLink {}
 
-/// Adds how long a request has waited, if its connection has timed out before its own deadline.
+/// Adds to a timeout error how long the request has waited, if its connection timed out before the
+/// request's own deadline.
 fn with_time(error: NodeError, began: Timestamp, deadline: Timestamp) -> NodeError {
     let now = clock::now();
     let is_bare = std::error::Error::source(&error).is_none();

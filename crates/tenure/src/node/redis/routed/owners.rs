@@ -39,10 +39,10 @@ impl Owners {
         Some(LinkTarget::of(owner, address))
     }
 
-    /// Whether a link to this place is still needed.
+    /// Whether a link to this target is still needed.
     pub(super) fn has_locks_at(&self, link_target: &LinkTarget, address: &ServerAddress) -> bool {
         match self {
-            // It gets the requests for slots without a known owner.
+            // The user's address gets the requests for slots without a known owner.
             Self::Slots(map) if *link_target == LinkTarget::Address && !map.is_complete() => true,
             Self::Slots(map) => {
                 let is_there = |node: &&HostPort| LinkTarget::of(node, address) == *link_target;

@@ -66,7 +66,8 @@ impl RedisNode {
                 ConnectionEnd::NotAccepted(error) => {
                     event::node_lost(&error, has_worked);
                     link.drive(|link| link.record_failure(clock::now(), error.clone()));
-                    // A successor may have the locks already, and then gets the requests.
+                    // Refresh the topology first: a new primary may have the locks already, and
+                    // then gets the requests.
                     self.next_map().await;
                     link.command(LinkCommand::FailUnsent(error));
                     link.pause_out_of_reach(backoff.next_delay(random::jitter())).await;
@@ -76,8 +77,8 @@ impl RedisNode {
         }
     }
 
-    /// Waits for a reason to reconnect. A lease is one, since its holder would not hear of a loss
-    /// before its next renewal.
+    /// Waits for a reason to reconnect. A held lease is reason enough, since its holder would
+    /// otherwise not hear of a loss before its next renewal.
     async fn until_needed_again(&self, link: &LinkHandle) {
         let needs_operator = link.read(|link| {
             let error = link.facts().last_error(clock::now());
@@ -94,14 +95,15 @@ impl RedisNode {
 
     async fn connect(&self, link: &LinkHandle) -> Result<Socket, NodeError> {
         let history = link.read(|link| link.facts().history());
-        // Both at once, since the link writes nothing before the connection is served.
+        // Verify the server's identity while connecting. That is safe, since the link writes
+        // nothing before the connection is served.
         let verified = self.directory.verify(&link.server.address);
         let opened = Socket::open(&link.server, &self.context, history, Decoder::default());
         let ((), socket) = tokio::try_join!(verified, opened)?;
         Ok(socket)
     }
 
-    /// Has the directory ask again. In a cluster, also waits briefly for the next map.
+    /// Starts a topology refresh. In a cluster, also waits briefly for the next slot map.
     async fn next_map(&self) {
         let learned = self.learned.notified();
         self.refresh_topology();
@@ -111,11 +113,14 @@ impl RedisNode {
     }
 }
 
-/// A restarted server is back within milliseconds, and holders need it soon.
+/// The first pause before reconnecting. A restarted server is back within milliseconds, and holders
+/// need it soon.
 const MIN_PAUSE: Duration = Duration::from_millis(5);
 
-/// Four connection attempts per second do no harm, and the end of an outage is noticed soon.
+/// The longest pause before reconnecting. Four attempts per second do no harm, and the end of an
+/// outage is noticed soon.
 const MAX_PAUSE: Duration = Duration::from_millis(250);
 
-/// Enough to skip a few dead nodes, and less than the usual limit of a request.
+/// How long to wait for a new slot map after a failure to connect. It is enough to skip a few dead
+/// nodes, and less than a request's usual time limit.
 const MAP_LIMIT: Duration = Duration::from_millis(500);

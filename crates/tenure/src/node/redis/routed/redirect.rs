@@ -27,10 +27,11 @@ pub(super) enum Detour {
     Fail(NodeError),
 }
 
-/// Decides that, and prepares the request for it. `error` is the refusal.
+/// Decides where a redirected request goes next, and prepares the request for that. `error` is the
+/// node's refusal.
 pub(super) fn detour(request: &mut Request, redirection: Redirection, error: NodeError) -> Detour {
     if request.has_several_locks() {
-        // Its sender then asks for each lock alone.
+        // Fail the batch, so that its sender asks for each lock separately.
         return Detour::Fail(error.of_batch());
     }
     if redirection == Redirection::Interrupted {
@@ -66,16 +67,18 @@ fn after_pause(request: &mut Request, error: NodeError) -> Detour {
     let pause = MIN_PAUSE.saturating_mul(1 << request.route.pauses.min(8)).min(MAX_PAUSE);
     request.route.pauses = request.route.pauses.saturating_add(1);
     request.route.hops = 0;
-    // The caller should get the reason, and not a time-out.
+    // Fail early, so that the caller gets the reason and not a timeout.
     if clock::now() + 2 * pause >= request.deadline {
         return Detour::Fail(error);
     }
     Detour::OwnerAfter(pause)
 }
 
-/// Nodes that send a request on more often than this do not agree yet.
+/// The most redirections in a row that a request follows. More mean that the nodes do not agree
+/// yet.
 const MAX_HOPS: u8 = 5;
 
-/// Most slots are migrated within milliseconds.
+/// The first pause of a request whose slot is migrating. Most slots are migrated within
+/// milliseconds.
 const MIN_PAUSE: Duration = Duration::from_millis(5);
 const MAX_PAUSE: Duration = Duration::from_millis(250);

@@ -1,4 +1,5 @@
-//! The routing table: the owners of locks now, and those that the engine was last told of.
+//! The routing table: which server has which locks now, and what the engine was last told about
+//! that.
 
 use std::{
     cell::{Cell, RefCell},
@@ -63,7 +64,8 @@ impl RoutingTable {
 
     pub(super) fn adopt(&self, finding: Finding) {
         let (owners, source) = match finding {
-            // As long as the address itself serves, its announced one need not be reachable.
+            // Keep using the user's address while it answers, since the address that the node
+            // announces may be unreachable.
             Finding::Slots { is_from_address: true, .. }
                 if *self.owners.borrow() == Owners::Address =>
             {

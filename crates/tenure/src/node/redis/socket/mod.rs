@@ -38,15 +38,17 @@ use crate::{
 /// What earlier connections have shown about a server.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct History {
-    /// It has accepted a connection, so its address and the certificates were right.
+    /// Whether the server has accepted a connection, which shows that its address and the
+    /// certificates were right.
     pub(super) has_worked: bool,
-    /// It has refused the last credentials.
+    /// Whether the server has refused the last credentials.
     pub(super) has_denied: bool,
 }
 
 /// A connected socket, read and written without blocking.
 pub(super) struct Socket {
-    /// Declared before the stream, so that it is dropped first.
+    /// Makes a forked child close its copy of the socket. Declared before the stream, so that it is
+    /// dropped first.
     close_on_fork: Option<CloseOnFork>,
     stream: Stream,
     decoder: Decoder,
@@ -115,8 +117,8 @@ impl Socket {
         self.stream.may_die_silently()
     }
 
-    /// The error of a server that has closed this connection at its first command: that it expects
-    /// TLS, or else `hang_up` itself.
+    /// Returns the error for a server that has closed this connection at its first command:
+    /// `TlsRequired` if a probe shows that it expects TLS, or else `hang_up` itself.
     pub(super) async fn explain_hang_up(
         &self,
         server: &Server,
@@ -170,7 +172,8 @@ fn not_connected(server: &Server, history: History, error: io::Error) -> NodeErr
     }
 }
 
-/// The error of a connection that failed: one of TLS, or else one of this kind.
+/// Converts an I/O error into a TLS error if TLS is the cause, or else into one of the kind
+/// `otherwise`.
 fn failure(
     server: &Server,
     history: History,
@@ -191,9 +194,9 @@ const ANNOUNCED: &str = "check that it is running, and that it announces an addr
                          can reach: cluster-announce-ip, cluster-announce-hostname and \
                          cluster-announce-port, or replica-announce-ip and replica-announce-port";
 
-/// Enough for a server on another continent and one lost packet, including TLS. Applies to the
-/// connection, and again to the answers to its first commands.
+/// The time limit for connecting, and again for the answers to the first commands. It is enough for
+/// a server on another continent and one lost packet, including TLS.
 pub(super) const CONNECT_LIMIT: Duration = Duration::from_secs(2);
 
-/// Enough for the reply to a full batch of renewals.
+/// The size of the read buffer. It holds the reply to a full batch of renewals.
 const CHUNK: usize = 8 * 1_024;

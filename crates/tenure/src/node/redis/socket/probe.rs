@@ -16,7 +16,8 @@ use tokio::{
 use super::tcp;
 use crate::clock::{self, Timers};
 
-/// Completes only if the server does not answer the handshake, and does answer a plain command.
+/// Completes only if the server answers a plain command. It starts after a delay, so a TLS
+/// handshake that runs beside it normally finishes first.
 #[cfg(feature = "tls")]
 pub(super) async fn until_plain_text(server: SocketAddr, timers: &Rc<Timers>) {
     timers.sleep_until(clock::now() + SILENCE).await;
@@ -45,10 +46,11 @@ async fn first_bytes(
     Ok(answer)
 }
 
-/// Many proxies do not accept the short form, a line of text.
+/// `PING` as a RESP array, since many proxies do not accept the inline form.
 pub(super) const PING: &[u8] = b"*1\r\n$4\r\nPING\r\n";
 
-/// Twice the round trip to another continent: most servers have answered by then.
+/// How long a TLS handshake may go unanswered before the client suspects that the server has no
+/// TLS. It is twice the round trip to another continent, so most servers have answered by then.
 const SILENCE: Duration = Duration::from_millis(300);
 
 const ALERT: u8 = 21;

@@ -42,7 +42,8 @@ impl Stream {
         Self::connect_plain(address, timers).await?.encrypted(address, timers).await
     }
 
-    /// Needs only the server's host, which accepts a connection even if the server is busy.
+    /// Connects without TLS. That needs only the server's host, which accepts a connection even if
+    /// the server is busy.
     async fn connect_plain(address: &ServerAddress, timers: &Rc<Timers>) -> io::Result<Self> {
         #[cfg(feature = "simulation")]
         if let (Some(on), Endpoint::Tcp { host, port }) =
@@ -51,7 +52,7 @@ impl Stream {
             return on.connect(host, *port).await.map(Self::Simulated);
         }
         match &address.place {
-            // The parser of addresses has refused it.
+            // The address parser has already refused Unix sockets on this platform.
             #[cfg(not(unix))]
             Endpoint::Unix(_) => Err(io::ErrorKind::Unsupported.into()),
             #[cfg(unix)]
@@ -177,7 +178,7 @@ pub(in crate::node::redis) async fn answers(
         && !answer.filled().is_empty()
 }
 
-/// Makes the end of a socket discard what it has not sent. If that fails, unsent commands may still
+/// Makes the socket discard unsent data when it is closed. If that fails, unsent commands may still
 /// arrive, and are undone later.
 fn discard(socket: &TcpStream) {
     _ = socket.set_zero_linger();

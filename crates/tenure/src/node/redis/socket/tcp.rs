@@ -55,8 +55,8 @@ async fn race(addresses: Vec<SocketAddr>, timers: &Rc<Timers>) -> io::Result<Tcp
     }
 }
 
-/// Puts addresses of IP versions 4 and 6 in turns, since often one version does not work at all
-/// (RFC 8305, section 4).
+/// Interleaves IPv4 and IPv6 addresses, since often one version does not work at all (RFC 8305,
+/// section 4).
 fn alternate(addresses: Vec<SocketAddr>) -> Vec<SocketAddr> {
     let first = addresses.first().map(SocketAddr::is_ipv6);
     let (same, other): (Vec<_>, Vec<_>) =
@@ -68,7 +68,7 @@ fn alternate(addresses: Vec<SocketAddr>) -> Vec<SocketAddr> {
     all
 }
 
-/// The delay that RFC 8305 recommends.
+/// The delay before a host's next address is tried too, as RFC 8305 recommends.
 const HEAD_START: Duration = Duration::from_millis(250);
 
 /// Resolves a host name on a separate thread. With tokio's thread pool, a shortage of threads would

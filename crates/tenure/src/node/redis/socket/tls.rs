@@ -28,7 +28,7 @@ use crate::{
 /// An encrypted connection.
 pub(super) type TlsStream = client::TlsStream<TcpStream>;
 
-/// Performs the handshake, which verifies the server, with the present content of the files.
+/// Performs the TLS handshake, which verifies the server, after reloading the certificate files.
 pub(super) async fn connect(
     socket: TcpStream,
     address: &ServerAddress,
@@ -92,7 +92,8 @@ fn is_for_another_name(error: &io::Error) -> bool {
     )
 }
 
-/// Waits until the files are read again. If they cannot be used, their last content serves.
+/// Waits until the certificate files have been reloaded. If they cannot be used, their last content
+/// stays in use.
 async fn renew(address: &ServerAddress, tls: &Arc<Tls>, timers: &Rc<Timers>) {
     let Some(renewed) = tls.renew() else { return };
     if timers.timeout_at(clock::now() + READ_LIMIT, renewed).await.is_none() {
@@ -103,7 +104,8 @@ async fn renew(address: &ServerAddress, tls: &Arc<Tls>, timers: &Rc<Timers>) {
     }
 }
 
-/// As for a password file: leases must not end meanwhile.
+/// The time limit for reloading the certificate files. As with a password file, leases must not end
+/// meanwhile.
 const READ_LIMIT: Duration = Duration::from_secs(1);
 
 async fn handshake(

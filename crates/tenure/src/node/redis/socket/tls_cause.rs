@@ -1,18 +1,18 @@
-//! Causes of TLS failures that need other words than their kind has.
+//! Causes of TLS failures that need a more specific message than that of their error kind.
 
 /// Why TLS failed, more exactly than the kind of the error says. The advice of
 /// the kind would not help, or would name a setting that is already there.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum TlsCause {
-    /// The file of the address lacks the authority.
+    /// The CA file in the address lacks the authority that signed the server's certificate.
     NotInFile,
-    /// The program's configuration lacks the authority.
+    /// The program's TLS configuration lacks the authority that signed the server's certificate.
     NotInProgram,
     Version1,
     NotForServers,
     /// An algorithm, a key or an extension of the certificate is not accepted.
     Unfit,
-    /// The certificate has at most a common name.
+    /// The certificate names no host in `subjectAltName`; a common name does not count.
     NoName,
     /// The address sets a name, and the server has another one.
     OtherName,
@@ -27,7 +27,7 @@ pub(super) enum TlsCause {
 }
 
 impl TlsCause {
-    /// What to say about the server; `None` if the words of the kind are right.
+    /// Returns what the message says about the server, or `None` if the error kind's own text fits.
     pub(super) const fn what(self) -> Option<&'static str> {
         Some(match self {
             Self::Version1 => "has a certificate of X.509 version 1, which cannot name a host",

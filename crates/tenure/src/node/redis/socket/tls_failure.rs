@@ -13,11 +13,11 @@ use crate::{
     node::redis::server::Server,
 };
 
-/// The error of a connection.
+/// Converts the I/O error of a TLS connection into a `NodeError` with advice.
 ///
 /// # Errors
 ///
-/// The given error, if TLS is not the reason.
+/// Returns `error` unchanged if TLS is not the cause.
 pub(super) fn explain(
     server: &Server,
     has_worked: bool,
@@ -35,7 +35,7 @@ pub(super) fn explain(
         None => server.error(kind),
     };
     let error = match of_rustls(&error) {
-        // rustls would show it in the syntax of Rust.
+        // Unwrap the cause, which rustls would print in Rust's debug syntax.
         Some(Error::InvalidCertificate(CertificateError::Other(why))) => {
             io::Error::other(why.clone())
         }

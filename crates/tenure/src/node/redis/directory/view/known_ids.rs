@@ -30,8 +30,8 @@ impl KnownIds {
         self.0.contains_key(id)
     }
 
-    /// Whether these are the ids of other servers only. A service that hides its ids is never taken
-    /// for a stranger.
+    /// Whether `ids` contains none of the known ids, and so belongs to another deployment. False if
+    /// either set is empty, so a service that hides its ids is never taken for a foreign one.
     pub(in crate::node::redis) fn excludes<'a>(&self, ids: impl Iterator<Item = &'a str>) -> bool {
         let mut ids = ids.peekable();
         !self.is_empty() && ids.peek().is_some() && !ids.any(|id| self.contains(id))

@@ -7,7 +7,7 @@ use tenure_core::topology::{Health, HostPort, Monitored, Opinion, SlotMap};
 use super::known_ids::KnownIds;
 use crate::error::NodeError;
 
-/// A server that can say where the locks are.
+/// A cluster node or a sentinel that the client can ask where the primaries are.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::node::redis) enum Source {
     /// The one server in the user's address, which has turned out to be a node of a cluster.
@@ -28,7 +28,8 @@ pub(in crate::node::redis) enum Action {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::node::redis) struct Ask {
     pub(in crate::node::redis) question: Question,
-    /// If the open connection has not answered by then, ask over a new one, too.
+    /// The delay after which the question is also sent over a new connection, if the open one has
+    /// not answered.
     pub(in crate::node::redis) reconnect_after: Option<Duration>,
 }
 
@@ -53,7 +54,7 @@ pub(in crate::node::redis) enum Event {
     Failed(NodeError),
     /// The connection has ended between two questions.
     Closed,
-    /// A sentinel has announced a switch.
+    /// A sentinel has announced a failover.
     Switched,
 }
 
@@ -61,12 +62,13 @@ pub(in crate::node::redis) enum Event {
 pub(in crate::node::redis) enum Reply {
     Hello,
     Slots(SlotMap),
-    /// `None` if the node does not show it.
+    /// The node's cluster state and epoch, or `None` if it does not show them.
     Standing(Option<Standing>),
     Primary {
         report: PrimaryReport,
         peers: Option<Peers>,
-        /// Another process may have answered than last time.
+        /// Whether the reply came over a new connection, and so perhaps from another process than
+        /// last time.
         is_new_connection: bool,
     },
     Peers(Peers),
@@ -96,13 +98,14 @@ pub(in crate::node::redis) enum Peers {
     Hidden,
 }
 
-/// Where the locks are. `source` is the name of the server that says so.
+/// The result of a topology refresh: a slot map or a primary. `source` names the server that
+/// reported it.
 #[derive(Clone, Debug)]
 pub(in crate::node::redis) enum Finding {
     Slots {
         map: SlotMap,
         source: Arc<str>,
-        /// The source is the one server whose address the user has written.
+        /// Whether the source is the single server in the user's address.
         is_from_address: bool,
     },
     Primary {
@@ -111,10 +114,11 @@ pub(in crate::node::redis) enum Finding {
     },
 }
 
-/// What a server must show before a link may use it.
+/// The identity that a server must show before a link may use it, since its address may have been
+/// reused.
 #[derive(Debug)]
 pub(in crate::node::redis) enum Proof {
-    /// A map with one of these nodes.
+    /// The server's slot map must contain one of these node ids.
     NodeOf {
         ids: KnownIds,
         /// Whether any node of the cluster has answered in the last round.

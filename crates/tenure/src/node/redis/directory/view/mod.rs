@@ -7,8 +7,8 @@
 //! * While the client holds, waits or sends requests, a round begins at a fixed interval, and soon
 //!   after each failure.
 //! * An idle client begins no rounds. It sends one request in ten seconds, only to learn of new
-//!   sources before the old ones are gone. Only in the first minute does news of a failover
-//!   wake it.
+//!   sources before the old ones are gone. News of a failover wakes it only in the first minute
+//!   after its last request.
 //! * So an idle client may sleep through a failover, after which the old primary still takes writes.
 //!   Its next requests therefore wait for a round.
 
@@ -45,11 +45,11 @@ pub(super) struct View {
     sources: Sources,
     phase: Phase,
     last_request: Timestamp,
-    /// When the last round ended; `None` if the next one need not keep its distance.
+    /// When the last topology refresh ended. `None` lets the next one start at once.
     last_round: Option<Timestamp>,
-    /// Why the next round should begin before its time.
+    /// The reason to begin the next round early, if there is one.
     wanted: Option<Reason>,
-    /// Until then at most, requests wait for the round that confirms `latest`.
+    /// While requests wait for a round to confirm `latest`, the time at which they stop waiting.
     hold_until: Option<Timestamp>,
     latest: Option<Finding>,
 }
@@ -59,19 +59,22 @@ enum Phase {
     Active,
     Idle {
         next_question: Timestamp,
-        /// The last turn went to a new connection, so the next one goes to a question.
+        /// Whether the last idle request opened a connection, in which case the next one asks a
+        /// question.
         has_just_connected: bool,
     },
 }
 
 impl View {
-    /// The view of a cluster with these seeds. `name` is that of the user's address.
+    /// Creates the view of a cluster with these seeds. `name` is the user's address, as messages
+    /// show it.
     pub(super) fn of_cluster(now: Timestamp, name: Arc<str>, seeds: &[HostPort]) -> Self {
         let sources = Sources::new(seeds.iter().cloned().map(Source::At).collect(), None);
         Self::new(now, Box::new(ClusterRules::new(name, now)), sources)
     }
 
-    /// The view of the cluster of the one server in the user's address. A socket has no `server`.
+    /// Creates the view of the cluster to which the single server in the user's address belongs.
+    /// `server` is `None` for a Unix socket.
     pub(super) fn of_node(now: Timestamp, name: Arc<str>, server: Option<HostPort>) -> Self {
         let sources = Sources::new(vec![Source::Address], server);
         Self::new(now, Box::new(ClusterRules::new(name, now)), sources)
@@ -106,7 +109,8 @@ impl View {
         true
     }
 
-    /// Has a round begin at once, and holds requests back until it ends.
+    /// Makes a round begin at once. If there is an earlier finding, requests wait until the round
+    /// ends.
     fn wake(&mut self, now: Timestamp) {
         self.phase = Phase::Active;
         self.last_round = None;
@@ -144,9 +148,9 @@ impl View {
         self.hold_until.is_some()
     }
 
-    /// A request has failed or was redirected.
+    /// Asks for an early round, because a request has failed or was redirected.
     pub(super) fn refresh(&mut self) {
-        // The round that requests wait for is new enough.
+        // If requests already wait for a round, its result will be recent enough.
         if !self.holds_requests() {
             self.want_round(Reason::Failure);
         }
@@ -184,7 +188,8 @@ impl View {
         }
     }
 
-    /// Does what is due. `is_in_use`: the client holds a lease or waits for one.
+    /// Starts the rounds and questions that are due, and returns the actions for the driver.
+    /// `is_in_use` says whether the client holds a lease or waits for one.
     pub(super) fn advance(&mut self, now: Timestamp, is_in_use: bool) -> Vec<Action> {
         if self.is_idle() && self.rules.wants_round() {
             self.wake_in_aftermath(now);
@@ -209,7 +214,8 @@ impl View {
         next.into_iter().chain(self.hold_until).min().unwrap_or(Timestamp::MAX)
     }
 
-    /// What a server must show before a link uses it. A socket has no `server`.
+    /// Returns the identity that a server must show before a link uses it. `server` is `None` for a
+    /// Unix socket.
     pub(super) fn required_proof(&self, server: Option<&HostPort>) -> Option<Proof> {
         self.rules.required_proof(server, &self.sources)
     }
@@ -246,7 +252,8 @@ impl View {
         self.rules.begin_round(now, reason, &mut self.sources);
     }
 
-    /// Spends an idle client's one request. Logging in is a request, so it takes a turn of its own.
+    /// Sends an idle client's periodic request, if it is due. Logging in counts as a request, so
+    /// one interval either opens a connection or asks a question.
     fn ask_while_idle(&mut self, now: Timestamp) {
         let Phase::Idle { next_question, has_just_connected } = self.phase else { return };
         if now < next_question {
@@ -269,8 +276,9 @@ impl View {
         self.phase = Phase::Idle { next_question, has_just_connected: to_connect.is_some() };
     }
 
-    /// What to tell the node. Requests that wait get the last finding if there is no new one: the
-    /// primary may well work while its sources do not.
+    /// Advances the round, and returns what to report to the node, if anything. Waiting requests
+    /// get the last finding if there is no new one: the primary may well work while its sources do
+    /// not.
     fn judge(&mut self, now: Timestamp) -> Option<Result<Finding, NodeError>> {
         if self.rules.is_in_round() {
             self.last_round = Some(now);
@@ -283,8 +291,8 @@ impl View {
         match verdict {
             Some(Verdict::Found(finding)) => {
                 self.latest = Some(finding);
-                // A slow answer may arrive after the client has become idle. The requests that the
-                // news sets off need no confirmation.
+                // A slow answer may arrive after the client has become idle. Become active, so that
+                // the requests which this finding triggers need not wait for another round.
                 self.phase = Phase::Active;
                 self.last_round = Some(now);
             }

@@ -11,13 +11,13 @@ use super::{
 };
 use crate::error::NodeError;
 
-/// Why a round begins, from the least to the most pressing reason.
+/// Why a round (a topology refresh) begins, from the least to the most pressing reason.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Reason {
     Routine,
     /// A request has failed or was redirected, so the last finding may be wrong.
     Failure,
-    /// Requests wait, since the client is new or has been idle.
+    /// Requests are waiting for the result, since the client is new or has been idle.
     Confirmation,
 }
 
@@ -39,7 +39,7 @@ pub(super) trait Rules {
 
     fn begin_round(&mut self, now: Timestamp, reason: Reason, sources: &mut Sources);
 
-    /// Whether a round waits for answers. It then ends with a verdict.
+    /// Whether a round is waiting for answers. Such a round always ends with a `Verdict`.
     fn is_in_round(&self) -> bool;
 
     /// When the round stops waiting for the slower sources.
@@ -54,13 +54,14 @@ pub(super) trait Rules {
 
     fn handle_failure(&mut self, from: &Source, error: NodeError);
 
-    /// A source has announced a switch.
+    /// Handles a source's announcement of a failover.
     fn handle_switch(&mut self, _now: Timestamp, _from: &Source, _sources: &mut Sources) {}
 
     /// Asks further sources if the round needs them, and judges the answers so far.
     fn advance(&mut self, now: Timestamp, sources: &mut Sources) -> Option<Verdict>;
 
-    /// `None` if a link may connect to this server without a check. A socket has no `server`.
+    /// Returns the identity that a server must show, or `None` if a link may connect to it without
+    /// a check. `server` is `None` for a Unix socket.
     fn required_proof(&self, server: Option<&HostPort>, sources: &Sources) -> Option<Proof>;
 }
 
@@ -73,7 +74,8 @@ pub(super) fn wait_for_others(is_agreed: bool, sources: &Sources) -> Duration {
     if is_agreed { Duration::ZERO } else { GRACE }
 }
 
-/// The error to report if no source has answered: one that somebody must act on, if there is any.
+/// Picks the error to report if no source has answered. Prefers a permanent error, since somebody
+/// must act on it.
 pub(super) fn most_telling<'a>(errors: impl Iterator<Item = &'a NodeError>) -> Option<NodeError> {
     errors.min_by_key(|error| error.is_retryable()).cloned()
 }

@@ -22,14 +22,14 @@ pub(super) struct Sources {
 #[derive(Debug, Default)]
 struct State {
     is_connected: bool,
-    /// It has not answered its last question yet.
+    /// Whether the source has yet to answer its last question.
     is_pending: bool,
     asked_at: Option<Timestamp>,
-    /// Its last question has failed.
+    /// Whether the source's last question has failed.
     has_failed: bool,
-    /// Its last answer was not the one that the view follows.
+    /// Whether the source's last answer disagreed with the one that the view follows.
     dissents: bool,
-    /// When a trusted source last named it.
+    /// When a trusted source last named this server.
     named_at: Timestamp,
     first_named_at: Timestamp,
 }
@@ -58,7 +58,7 @@ impl Sources {
         self.states.len() - self.listed.len()
     }
 
-    /// The source at an announced address.
+    /// Returns the `Source` that stands for an announced address.
     pub(super) fn at(&self, server: &HostPort) -> Source {
         if self.address.as_ref() == Some(server) {
             return Source::Address;
@@ -108,8 +108,9 @@ impl Sources {
         self.states.values().all(|state| state.has_failed)
     }
 
-    /// All sources, in the order in which to ask them. Those whose answer has not worked come last.
-    /// Among equals the one that has waited longest comes first, so that each gets its turn.
+    /// Returns all sources, in the order in which to ask them. Those that have failed or disagreed
+    /// come last. Among equals, the one that was asked longest ago comes first, so that each gets
+    /// its turn.
     pub(super) fn in_order(&self) -> Vec<Source> {
         let mut sources: Vec<_> = self.states.iter().collect();
         sources.sort_by_cached_key(|(source, state)| {
@@ -156,8 +157,9 @@ impl Sources {
         self.send(now, source, Ask { question, reconnect_after: None });
     }
 
-    /// Like [`Self::ask`], while requests wait for the answer. A firewall may have forgotten a quiet
-    /// connection, and the requests would time out before the question does.
+    /// Like [`Self::ask`], for when requests wait for the answer. If a quiet connection is slow, a
+    /// new one is tried too: a firewall may have forgotten the old one, and the requests would time
+    /// out before the question does.
     pub(super) fn ask_urgently(&mut self, now: Timestamp, source: &Source, question: Question) {
         let is_quiet = !self.was_asked_within(now, source, IDLE_AFTER);
         self.send(now, source, Ask { question, reconnect_after: is_quiet.then_some(HEAD_START) });
@@ -197,7 +199,8 @@ impl Sources {
         connected.iter().skip(PANEL).for_each(|source| self.close(source));
     }
 
-    /// The source that an idle client should connect to, so that it outlives those that it asks.
+    /// Returns the source that an idle client should connect to next, if any, so that it still has
+    /// one when those that it asks are gone.
     pub(super) fn next_to_connect(&self, now: Timestamp) -> Option<Source> {
         if self.states.values().filter(|state| state.is_connected).count() >= IDLE_CONNECTIONS {
             return None;
@@ -209,8 +212,9 @@ impl Sources {
         self.youngest_first().into_iter().find(|it| !self.is_connected(it) && is_worth_trying(it))
     }
 
-    /// All sources, with those first that are likeliest to be alive, and to stay. During a rolling
-    /// replacement, an idle client would otherwise spend its few turns on servers that are gone.
+    /// Returns all sources, the most recently named first, since they are likeliest to be alive and
+    /// to stay. During a rolling replacement, an idle client would otherwise spend its few requests
+    /// on servers that are gone.
     pub(super) fn youngest_first(&self) -> Vec<Source> {
         let mut sources = self.in_order();
         sources.sort_by_key(|source| {
@@ -248,8 +252,10 @@ impl Sources {
     }
 }
 
-/// With one to spare, an idle client can spend its turns on questions.
+/// An idle client opens another connection only while it has fewer than this. With one to spare, it
+/// can spend its few requests on questions.
 const IDLE_CONNECTIONS: usize = 2;
 
-/// An idle client has few requests to spend, so it seldom spends one on a source that has failed.
+/// How long an idle client waits before it retries a source that has failed or disagreed, since it
+/// has few requests to spend.
 const SUSPECT_PAUSE: Duration = Duration::from_secs(60);

@@ -25,11 +25,13 @@ pub(in crate::node::redis) struct Decoder {
     elements: usize,
     /// The number of string bytes kept in this reply.
     kept: usize,
-    /// It reads the map of a cluster, or the answers of a sentinel.
+    /// Whether the decoder reads a cluster's slot map, or the answers of a sentinel.
     is_for_directory: bool,
-    /// It reads the keys that `SCAN` returns, which are needed in full, and scores.
+    /// Whether the decoder reads the keys that `SCAN` returns, which are needed in full, and
+    /// scores.
     is_for_keys: bool,
-    /// It reads the user's data, and so fails where another decoder would drop something.
+    /// Whether the decoder reads the user's data, and so fails where another decoder would drop
+    /// something.
     is_for_data: bool,
 }
 
@@ -39,7 +41,8 @@ struct Aggregate {
     kind: u8,
     /// The number of missing elements.
     left: usize,
-    /// False for sets, attributes and inner maps, whose contents are not needed.
+    /// Whether the elements are kept. False for sets, attributes and inner maps, whose contents are
+    /// not needed.
     is_kept: bool,
     values: Vec<Answer>,
 }
@@ -59,7 +62,7 @@ struct Text {
 enum Item {
     Value(Answer),
     Error(String),
-    /// Describes the following value. Not used here.
+    /// A RESP3 attribute, which describes the following value. It is ignored.
     Attribute,
     Map(Vec<Answer>),
     Push(Vec<Answer>),
@@ -154,7 +157,7 @@ impl Decoder {
             (b'-' | b'!', _) if self.is_for_data && !self.levels.is_empty() => {
                 return Err(NotResp("an error inside a value"));
             }
-            // As in RESP2, which is what scripts return on Redis itself.
+            // Convert these types as RESP2 does, which is what scripts return on Redis itself.
             (b'#', b"t") if self.is_for_data => Answer::Int(1),
             (b',' | b'(', [_, ..]) if self.is_for_data => {
                 self.kept += text.len();
@@ -320,7 +323,7 @@ impl Item {
     }
 }
 
-/// The pairs whose names are strings.
+/// Pairs up a map's names and values, and keeps the pairs whose names are strings.
 fn named(fields: Vec<Answer>) -> Vec<(String, Answer)> {
     let mut fields = fields.into_iter();
     let pairs = std::iter::from_fn(|| fields.next().zip(fields.next()));
@@ -348,26 +351,31 @@ pub(in crate::node::redis) fn lossy(text: &[u8]) -> String {
     String::from_utf8_lossy(text).into_owned() // tidy: allow
 }
 
-/// Longer than any error of a server, even if it repeats a user name or a long word.
+/// The longest accepted line. It exceeds any error of a server, even one that repeats a user name
+/// or a long word.
 const MAX_LINE: usize = 16 * 1024;
 
 /// The longest string of a server: 512 MiB.
 const MAX_STRING: usize = 512 * 1024 * 1024;
 
-/// The largest reply, to 128 renewals, has 513 elements, since nested arrays count, too. The reply
-/// with the 100 waiters of an inspection has 210.
+/// The most elements in an ordinary reply. The largest one, to 128 renewals, has 513, since nested
+/// arrays count, too. The reply with the 100 waiters of an inspection has 210.
 const MAX_ELEMENTS: usize = 1_024;
 
-/// A cluster may have a range for each slot, with about 30 elements for a primary and two replicas.
+/// The most elements in a reply about the topology. A cluster may have a range for each slot, with
+/// about 30 elements for a primary and two replicas.
 const MAX_OF_DIRECTORY: usize = 512 * 1_024;
 
-/// The script refuses a larger value. The rest is for the fields around it.
+/// The most bytes in the reply to a guarded call: the largest value that the script returns, plus
+/// room for the fields around it.
 const MAX_OF_DATA: usize = MAX_DATA_SIZE + 1_024;
 
-/// Scripts reply with nested arrays, and the reply to HELLO is slightly deeper.
+/// The deepest accepted nesting. Scripts reply with nested arrays, and the reply to `HELLO` is
+/// slightly deeper.
 const MAX_DEPTH: usize = 8;
 
-/// Channel names contain keys, and are needed in full.
+/// The most bytes kept of one string, except of the user's data. Channel names contain keys, and
+/// are needed in full.
 const KEPT_OF_ONE: usize = LockKey::MAX_BYTES + 64;
 
 /// If the strings of a reply exceed this in total, only `KEPT_OF_EACH` bytes of each further string
@@ -375,5 +383,6 @@ const KEPT_OF_ONE: usize = LockKey::MAX_BYTES + 64;
 const KEPT_OF_ALL: usize = 512 * 1024;
 const KEPT_OF_EACH: usize = 512;
 
-/// Twice the keys that one `SCAN` is asked for, each of the greatest length.
+/// Replaces `KEPT_OF_ALL` for replies to `SCAN`: room for twice the keys that it is asked for, each
+/// of the greatest length.
 const KEPT_OF_KEYS: usize = 2_000 * KEPT_OF_ONE;

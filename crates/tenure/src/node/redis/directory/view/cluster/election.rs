@@ -1,4 +1,4 @@
-//! Chooses among the maps that the nodes of a cluster have given.
+//! Chooses among the slot maps that the nodes of a cluster have returned.
 
 use tenure_core::topology::SlotMap;
 
@@ -7,19 +7,20 @@ use crate::node::redis::directory::view::{
     sources::Sources,
 };
 
-/// The map of one source.
+/// The slot map that one node has returned in a topology refresh.
 #[derive(Debug)]
 pub(super) struct Vote {
     pub(super) source: Source,
     pub(super) map: SlotMap,
-    /// The votes of a round with the same number have the same owner for each slot.
+    /// Groups the votes that agree: within a round, votes of one faction give each slot the same
+    /// owner.
     pub(super) faction: usize,
     pub(super) standing: Option<Standing>,
     pub(super) was_asked_for_standing: bool,
 }
 
-/// The votes of the cluster that answers at most of the user's seeds. The other nodes do not count,
-/// or a large cluster would win with one reused address.
+/// Returns the votes of the cluster that answers at the largest number of the user's seed
+/// addresses. Other nodes do not count, or a large cluster would win with one reused address.
 pub(super) fn cluster_at_most_seeds<'a>(votes: &[&'a Vote], sources: &Sources) -> Vec<&'a Vote> {
     let cluster_of = |vote: &Vote| -> Vec<&'a Vote> {
         votes.iter().copied().filter(|other| !other.map.is_foreign_to(&vote.map)).collect()
@@ -35,8 +36,8 @@ pub(super) fn count_seeds(votes: &[&Vote], sources: &Sources) -> usize {
     votes.iter().filter(|vote| sources.is_listed(&vote.source)).count()
 }
 
-/// The winner among the votes of one cluster: the newest epoch, then the most nodes, then the map
-/// that `is_preferred`. Epochs count only if each side has shown one.
+/// Returns the winner among the votes of one cluster: the newest epoch, then the most nodes, then
+/// the map that `is_preferred`. Epochs count only if every faction has reported one.
 pub(super) fn winner<'a>(
     votes: &[&'a Vote],
     sources: &Sources,
@@ -56,8 +57,8 @@ pub(super) fn winner<'a>(
     votes.iter().copied().rev().max_by_key(rank)
 }
 
-/// Counts no node twice, although one may have answered under the user's name for it, and under its
-/// own.
+/// Counts the nodes behind these votes. No node counts twice, although one may have answered both
+/// under the user's name for it and under its own.
 pub(super) fn count_nodes<'a>(votes: impl Iterator<Item = &'a Vote>, sources: &Sources) -> usize {
     let (announced, by_other_names): (Vec<_>, Vec<_>) =
         votes.partition(|vote| is_announced(vote, sources));

@@ -1,4 +1,4 @@
-//! Whom to ask for a cluster's map, and whom to believe.
+//! Decides which nodes to ask for a cluster's slot map, and which to believe.
 //!
 //! A node that is cut off keeps its old map, and a former primary takes writes until it notices. So
 //! a round asks three nodes. If they disagree, it asks more, and each for its epoch.
@@ -26,7 +26,7 @@ use super::{
 use crate::error::{NodeError, NodeErrorKind};
 
 pub(super) struct ClusterRules {
-    /// The name of the user's address.
+    /// The user's address, as messages show it.
     name: Arc<str>,
     adopted: Option<SlotMap>,
     ids: KnownIds,
@@ -34,11 +34,14 @@ pub(super) struct ClusterRules {
     last_contact: Timestamp,
     /// Why the last round found no map.
     last_error: Option<NodeError>,
-    /// When a request failed without a new map to explain it. A failover may be under way.
+    /// When a request last failed without a new slot map to explain the failure. A failover may be
+    /// under way.
     unexplained_failure: Option<Timestamp>,
-    /// A node has given another map after its round had ended.
+    /// Whether a node has returned a map that differs from the adopted one, after the round had
+    /// ended.
     has_late_dissent: bool,
-    /// `CLUSTER INFO` is optional. Asking again would only fill the server's `ACL LOG`.
+    /// Whether a node has refused to show its epoch. `CLUSTER INFO` is optional, and asking again
+    /// would only fill the server's `ACL LOG`.
     is_standing_hidden: bool,
     round: Option<Round>,
 }
@@ -50,9 +53,10 @@ struct Round {
     size: usize,
     /// When to ask one more node; `None` once two have answered, or there is none left.
     next_widening: Option<Timestamp>,
-    /// Nodes disagree, so the round asks all that it may.
+    /// Whether nodes disagree, in which case the round asks every node that it may.
     is_disputed: bool,
-    /// A map of this cluster has arrived, and the round is not about to give the cluster up.
+    /// When the first map of the client's own cluster arrived. `None` until then, and while the
+    /// answers suggest that the cluster was replaced.
     first_answer: Option<Timestamp>,
     asked: Vec<Source>,
     votes: Vec<Vote>,
@@ -62,7 +66,7 @@ struct Round {
 /// The votes of a round, by the cluster that they come from.
 struct Tally<'a> {
     own: Vec<&'a Vote>,
-    /// Those of the other cluster that answers at most seeds.
+    /// The votes of the foreign cluster that answers at the largest number of seed addresses.
     rival: Vec<&'a Vote>,
 }
 
@@ -145,7 +149,8 @@ impl ClusterRules {
         let answering = round.asked.iter().filter(|source| sources.is_pending(source)).count();
         let mut missing = round.size.saturating_sub(answers + answering);
         let mut candidates = sources.in_order();
-        // The nodes' own addresses may be out of reach behind the user's.
+        // Ask the user's address first, since the addresses that the nodes announce may be
+        // unreachable.
         candidates.sort_by_key(|source| *source != Source::Address);
         let mut is_any_left = false;
         for source in candidates {
@@ -215,8 +220,9 @@ impl ClusterRules {
         self.adopted = Some(winner.map.clone());
         self.last_contact = now;
         self.last_error = None;
-        // The node keeps using the user's address while that is the source. After a failure it must
-        // not: a node that is cut off has the right map, and refuses every request.
+        // Requests keep going to the user's address while that is the finding's source. So prefer
+        // it, except after a failure: a node that is cut off has the right map, but refuses every
+        // request.
         let source =
             supporters.into_iter().min_by_key(|it| (**it == Source::Address) == has_failed);
         let source = source.unwrap_or(&winner.source);
@@ -261,14 +267,16 @@ impl Round {
         });
     }
 
-    /// An answer to the question of an earlier round counts for this one.
+    /// Records a source as asked in this round, since its answer to an earlier round's question
+    /// counts too.
     fn note_asked(&mut self, source: &Source) {
         if !self.asked.contains(source) {
             self.asked.push(source.clone());
         }
     }
 
-    /// The seeds are always among those to ask, since all other nodes may have been replaced.
+    /// Whether this round may still ask `source`. The limit on asked nodes does not apply to seeds,
+    /// since all other nodes may have been replaced.
     fn may_ask(&self, source: &Source, sources: &Sources) -> bool {
         if self.asked.contains(source) || sources.is_pending(source) {
             return false;
@@ -284,7 +292,8 @@ impl Round {
         Some(self.first_answer? + wait_for_others(is_agreed, sources))
     }
 
-    /// Whether all agreement so far may come from one stranger at a seed, and the nodes it named.
+    /// Whether fewer than two seeds have answered while another is awaited. All agreement so far
+    /// may then come from one foreign node at a seed address, and the nodes that it named.
     fn lacks_seeds(&self, sources: &Sources) -> bool {
         let answered = self.votes.iter().filter(|vote| sources.is_listed(&vote.source));
         answered.count() < 2 && sources.awaited().any(|source| sources.is_listed(source))
@@ -374,7 +383,8 @@ impl Rules for ClusterRules {
         Some(verdict)
     }
 
-    /// Even a new map may name a stranger's address, until the cluster has noticed the death.
+    /// Once a map is adopted, requires a server's slot map to contain a known node id. Even a new
+    /// map may name a reused address, until the cluster has noticed that its node is dead.
     fn required_proof(&self, _server: Option<&HostPort>, _sources: &Sources) -> Option<Proof> {
         self.adopted.as_ref()?;
         Some(Proof::NodeOf { ids: self.ids.clone(), is_cluster_alive: self.last_error.is_none() })
@@ -382,7 +392,7 @@ impl Rules for ClusterRules {
 }
 
 fn is_same_routing(map: &SlotMap, other: &SlotMap) -> bool {
-    // Most maps are equal, which is quicker to see.
+    // Most maps are equal, and that is the cheaper check.
     map == other || map.has_same_owners(other)
 }
 
@@ -393,21 +403,26 @@ pub(in crate::node::redis::directory) fn of_another_cluster(node: &Arc<str>) -> 
     )
 }
 
-/// Between the rounds that nothing asks for. A rolling replacement takes longer for each node.
+/// The time between routine refreshes of the slot map. A rolling replacement takes longer than this
+/// for each node.
 const INTERVAL: Duration = Duration::from_secs(10);
 
-/// The same after a refusal, such as a missing permission.
+/// The time between refreshes after a permanent error, such as a missing permission.
 const REFUSED_INTERVAL: Duration = Duration::from_secs(600);
 
-/// The same until there is a first map, and after a failure. Requests to a primary that hangs fail
-/// seconds apart, so a holder that waited for the next failure would find the successor too late.
+/// The time between refreshes until there is a first map, and after a failure. Requests to a hung
+/// primary fail seconds apart, so a holder that waited for the next failure would find the new
+/// primary too late.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How long a cluster with the default settings may take to notice that a primary is dead.
 const FAILOVER_TIME: Duration = Duration::from_secs(30);
 
-/// Longer than a cluster with the default settings takes to replace nodes that are cut off.
+/// How long all known nodes may be silent before the client accepts another cluster at a seed
+/// address. It is longer than a cluster with the default settings takes to replace nodes that are
+/// cut off.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(60);
 
-/// If so many do not answer, the next round asks others.
+/// The most discovered nodes, not counting seeds, that one round asks. If they do not answer, the
+/// next round asks others.
 const MAX_LEARNED_ASKED: usize = 8;

@@ -9,7 +9,7 @@ use crate::node::redis::directory::view::{
     sources::Sources,
 };
 
-/// The latest answers from one address.
+/// The latest answers of the sentinel at one address.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Vote<'a> {
     pub(super) source: &'a Source,
@@ -36,8 +36,9 @@ impl Vote<'_> {
         self.peers.all().iter().any(|peer| peer.address == *address)
     }
 
-    /// Listing an address is not enough: sentinels never remove a dead peer, and another group may
-    /// have reused its address.
+    /// Whether both votes come from the same group of sentinels. That one lists the other's address
+    /// is not enough: sentinels never remove a dead peer, and another group may have reused its
+    /// address.
     fn is_in_group_with(&self, other: &Self) -> bool {
         matches!(self.peers, Peers::Hidden)
             || matches!(other.peers, Peers::Hidden)
@@ -46,7 +47,8 @@ impl Vote<'_> {
             || (self.lists(other.source) && other.lists(self.source))
     }
 
-    /// A sentinel lists all of its group but itself, so only it has exactly these peers.
+    /// Whether both votes come from one sentinel. A sentinel lists all of its group but itself, so
+    /// no other has exactly the same peers.
     fn is_same_sentinel(&self, other: &Self) -> bool {
         let ids: BTreeSet<_> = self.peers.ids().collect();
         !ids.is_empty()
@@ -55,7 +57,8 @@ impl Vote<'_> {
     }
 }
 
-/// The votes of the group that answers at most of the listed addresses.
+/// Returns the votes of the group of sentinels that answers at the largest number of listed
+/// addresses.
 pub(super) fn group_at_most_addresses<'a>(votes: &[Vote<'a>], sources: &Sources) -> Vec<Vote<'a>> {
     let group_of = |vote: &Vote<'a>| -> Vec<Vote<'a>> {
         votes.iter().copied().filter(|other| vote.is_in_group_with(other)).collect()
@@ -73,7 +76,8 @@ pub(super) fn count_listed(votes: &[Vote<'_>], sources: &Sources) -> usize {
     votes.iter().filter(|vote| sources.is_listed(vote.source)).count()
 }
 
-/// The length of the longest list. A sentinel that was reset knows fewer peers than the others.
+/// Returns the length of the longest list of peers. A sentinel that was reset knows fewer peers
+/// than the others.
 fn count_peers(votes: &[Vote<'_>]) -> usize {
     votes.iter().map(|vote| vote.peers.all().len()).max().unwrap_or(0)
 }
@@ -82,7 +86,8 @@ fn count_peers(votes: &[Vote<'_>]) -> usize {
 pub(super) struct Election<'a> {
     votes: &'a [Vote<'a>],
     sources: &'a Sources,
-    /// More than half of the group, with the sentinels that do not answer.
+    /// The number of sentinels that make a majority of the whole group, including those that do not
+    /// answer.
     majority: usize,
 }
 
@@ -106,7 +111,7 @@ impl<'a> Election<'a> {
         self.has_majority() && self.supporters(first).count() == self.votes.len()
     }
 
-    /// The best that the sentinels with this opinion say of their primary.
+    /// Returns the best health that any sentinel which agrees with `vote` reports for its primary.
     pub(super) fn health(&self, vote: &Vote<'a>) -> Health {
         self.supporters(vote).map(|it| it.report.health).max().unwrap_or(Health::Down)
     }
@@ -116,9 +121,10 @@ impl<'a> Election<'a> {
         self.majority_reports(Health::Down, vote)
     }
 
-    /// The highest epoch wins, and within it the primary that most sentinels name: `SENTINEL
-    /// MONITOR` resets the epoch, so only their number tells those that were told from one that was
-    /// not. For the same reason, a higher epoch with a dead primary yields to a majority.
+    /// Returns the vote to follow. The highest epoch wins, and within it the primary that most
+    /// sentinels name: `SENTINEL MONITOR` resets the epoch, so only their count distinguishes
+    /// reconfigured sentinels from one that was left out. For the same reason, a higher epoch with
+    /// a dead primary yields to a majority.
     pub(super) fn winner(&self, adopted: Option<&Opinion>) -> Option<Vote<'a>> {
         let rank = |vote: &&Vote<'a>| {
             let opinion = &vote.report.opinion;
@@ -140,9 +146,10 @@ impl<'a> Election<'a> {
         self.count_sentinels(agreeing) >= self.majority
     }
 
-    /// Counts no sentinel twice, although one may answer both under the user's name for it and at
-    /// the address that it announces. The documented permissions do not let a client ask a sentinel
-    /// for its id, so this takes the larger of two sets whose members are certain to differ.
+    /// Counts the sentinels behind these votes, none twice, although one may answer both under the
+    /// user's name for it and at the address that it announces. The documented permissions do not
+    /// let a client ask a sentinel for its id, so this takes the larger of two sets whose members
+    /// are certain to differ.
     fn count_sentinels<'v>(&self, votes: impl Iterator<Item = &'v Vote<'v>>) -> usize {
         let votes: Vec<_> = votes.copied().collect();
         let (announced, aliases): (Vec<_>, Vec<_>) =

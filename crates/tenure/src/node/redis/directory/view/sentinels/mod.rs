@@ -1,4 +1,4 @@
-//! Whom to ask for the primary of a group of sentinels, and whom to believe.
+//! Decides which sentinels to ask for the primary, and which to believe.
 //!
 //! After a manual failover, the old primary takes writes and calls itself a primary for ten seconds.
 //! Only the sentinels know better, so each round asks all of them. The client follows each new
@@ -31,7 +31,8 @@ pub(super) struct SentinelRules {
     /// The ids of the group's sentinels.
     ids: KnownIds,
     members: BTreeMap<Source, Member>,
-    /// The round that requests wait for.
+    /// The round in progress, if requests are waiting for its result. Other rounds keep no state
+    /// here.
     round: Option<Round>,
 }
 
@@ -44,11 +45,12 @@ struct Adopted {
 
 /// What the sentinel at one address has said.
 struct Member {
-    /// `None` if its last question has failed, or its answer is outdated.
+    /// The sentinel's latest report on the primary. `None` if its last question has failed, or its
+    /// answer is outdated.
     report: Option<PrimaryReport>,
     peers: Peers,
     peers_at: Timestamp,
-    /// It belongs to the group of the adopted primary.
+    /// Whether the sentinel belongs to the group that monitors the adopted primary.
     is_trusted: bool,
 }
 
@@ -61,16 +63,17 @@ struct Round {
     errors: BTreeMap<Source, NodeError>,
 }
 
-/// The sentinels whose word counts.
+/// The group of sentinels whose votes decide which primary the client follows.
 struct Group<'a> {
     votes: Vec<Vote<'a>>,
-    /// It is not the group of the adopted primary.
+    /// Whether this group differs from that of the adopted primary, or no primary is adopted yet.
     is_new: bool,
 }
 
 impl SentinelRules {
-    /// The question for the primary. The peers are part of it now and then, and whenever the
-    /// sentinel's word depends on who it is.
+    /// Builds the question that asks a sentinel for the primary. It also asks for the peers, which
+    /// identify the sentinel's group: periodically, and whenever the sentinel is untrusted or
+    /// disagrees.
     fn question_for(&self, now: Timestamp, source: &Source) -> Question {
         let adopted = self.adopted.as_ref().map(|adopted| &adopted.opinion);
         let knows_peers = self.members.get(source).is_some_and(|member| {
@@ -87,16 +90,17 @@ impl SentinelRules {
             || (run_id.is_some() && run_id == adopted.run_id.as_ref())
     }
 
-    /// Whether a sentinel may have given this answer before the switch that the client has followed.
-    /// Only those that still name another primary when asked again may lead back to it.
+    /// Whether a sentinel may have given this answer before the failover that the client has
+    /// followed. Only sentinels that still name another primary when asked again may lead the
+    /// client back to it.
     fn is_outdated(&self, report: &PrimaryReport, asked_at: Option<Timestamp>) -> bool {
         self.adopted.as_ref().is_some_and(|adopted| {
             adopted.opinion.supersedes(&report.opinion) && asked_at <= Some(adopted.since)
         })
     }
 
-    /// Adds the peers to the sources, also those that are down: the sentinel that says so may be the
-    /// one that is cut off.
+    /// Adds a sentinel's peers to the sources, even those that it reports as down: that sentinel
+    /// may itself be the one that is cut off.
     fn learn_peers(&mut self, now: Timestamp, peers: &Peers, sources: &mut Sources) {
         if self.adopted.is_some() {
             self.ids.learn(now, peers.ids().take(MAX_LEARNED));
@@ -170,14 +174,15 @@ impl SentinelRules {
         if is_stranger {
             return;
         }
-        // The last sentinel of a group is named by nobody.
+        // Record the sentinel itself too, since no peer names the last sentinel of a group.
         if let Source::At(address) = from {
             sources.learn(now, address);
         }
         self.learn_peers(now, &member.peers, sources);
     }
 
-    /// The votes of the connected sentinels that are trusted, or of those that are not.
+    /// Returns the votes of the connected sentinels that are trusted, or untrusted if `are_trusted`
+    /// is false.
     fn votes(&self, are_trusted: bool, sources: &Sources) -> Vec<Vote<'_>> {
         let mut votes = Vec::new();
         for (source, member) in &self.members {
@@ -200,8 +205,8 @@ impl SentinelRules {
         Group { votes: own, is_new: false }
     }
 
-    /// Whether the group was set up anew at most of the listed addresses. A group that has merely
-    /// inherited some of them has sentinels elsewhere, too.
+    /// Whether a new group of sentinels has replaced the known one at a majority of the listed
+    /// addresses. A group that has merely inherited some of them has sentinels elsewhere, too.
     fn is_replaced(&self, own: &[Vote<'_>], rival: &[Vote<'_>], sources: &Sources) -> bool {
         let listed = election::count_listed(rival, sources);
         if listed <= sources.listed().len() / 2 {
@@ -263,7 +268,8 @@ impl SentinelRules {
                 }
             }
         }
-        // These sentinels may have switched since they answered.
+        // Discard the reports that the new primary supersedes: their sentinels may have switched
+        // since they answered.
         for member in self.members.values_mut() {
             member.report.take_if(|report| adopted.opinion.supersedes(&report.opinion));
         }
@@ -322,8 +328,8 @@ impl Round {
         sources.listed().iter().filter_map(|listed| self.errors.get(listed))
     }
 
-    /// The error if most listed sentinels call the address wrong. One that does not know the name of
-    /// the primary may only be new.
+    /// Returns an error if a majority of the listed sentinels reject the user's address as wrong. A
+    /// single sentinel that does not know the primary's name may only be new.
     fn refusal(&self, sources: &Sources) -> Option<NodeError> {
         let refusals = || self.errors_of_listed(sources).filter(|error| error.is_bad_input());
         if refusals().count() <= sources.listed().len() / 2 {
@@ -412,8 +418,9 @@ impl Rules for SentinelRules {
         }
     }
 
-    /// Until a failover, the sentinels name a dead primary's address, even if it has been reused.
-    /// While they reach their primary, its run id proves nothing: they learn of a restart late.
+    /// Requires the primary's run id while a majority calls it down: until a failover, the
+    /// sentinels name its address even if that has been reused. While they reach their primary, its
+    /// run id proves nothing, since they learn of a restart late.
     fn required_proof(&self, server: Option<&HostPort>, sources: &Sources) -> Option<Proof> {
         let votes = self.votes(true, sources);
         let election = Election::new(&votes, sources);
@@ -437,11 +444,11 @@ fn cut_off(sentinel: &Arc<str>) -> NodeError {
 /// How often a client in use asks each sentinel, in case its announcement was lost.
 const INTERVAL: Duration = Duration::from_secs(1);
 
-/// How often it also asks for the other sentinels.
+/// How often the client also asks a sentinel for its peers.
 const PEERS_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The least time between two attempts to connect to a sentinel.
 const RECONNECT_PAUSE: Duration = Duration::from_millis(250);
 
-/// More than any group has.
+/// The most sentinels that the client discovers beyond the listed ones. No real group has so many.
 const MAX_LEARNED: usize = 16;
