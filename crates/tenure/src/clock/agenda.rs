@@ -1,4 +1,4 @@
-//! Entries in the order of their due times, of which most are removed before they are due.
+//! A timer queue: entries ordered by due time, most of which are removed before they are due.
 
 use std::{
     cmp::Reverse,
@@ -9,14 +9,14 @@ use std::{
 use foldhash::fast::FixedState;
 use tenure_core::Timestamp;
 
-/// Values by due time and identifier.
+/// A priority queue of values, keyed by due time and identifier.
 ///
-/// Each request and each lease has an entry for a moment. A sorted map would search and shift for
-/// both the insertion and the removal. Here a removal leaves its key in the heap, until it is the
-/// first or the heap is rebuilt.
+/// Each request and each lease has an entry, usually only briefly. A sorted map would search and
+/// shift for both the insertion and the removal. Here a removal leaves its key in the heap, until
+/// the key reaches the top or the heap is rebuilt.
 #[derive(Debug)]
 pub(crate) struct Agenda<I, V = ()> {
-    /// The hasher needs no random key, since callers cannot choose identifiers.
+    /// The live entries. The hasher needs no random key, since callers cannot choose identifiers.
     entries: HashMap<(Timestamp, I), V, FixedState>,
     /// The keys of all entries, and of some removed ones.
     order: BinaryHeap<Reverse<(Timestamp, I)>>,
@@ -63,14 +63,15 @@ impl<I: Copy + Ord + Hash, V> Agenda<I, V> {
         Some((due, id, value))
     }
 
-    /// Forgets the removed entries.
+    /// Rebuilds the heap without the keys of removed entries.
     fn rebuild(&mut self) {
         self.entries.shrink_to(self.order.len());
         self.order = self.entries.keys().copied().map(Reverse).collect();
     }
 }
 
-/// So many removed keys may stay beyond one for each entry, so that a rebuild is rare.
+/// How many removed keys the heap may keep, in addition to one for each live entry. The allowance
+/// makes rebuilds rare.
 const MAX_REMOVED: usize = 512;
 
 #[cfg(test)]

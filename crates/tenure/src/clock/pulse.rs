@@ -7,8 +7,8 @@ use std::{
 
 use tenure_core::{Pause, Timestamp};
 
-/// When the engine's thread should run next, and its last pause. Other threads may read it, since
-/// they may run first after a stop of the whole process.
+/// Records when the engine's thread should run next, and when it last failed to run on time. Other
+/// threads may read this state, since they may run first after the whole process was stopped.
 #[derive(Debug)]
 pub(crate) struct Pulse(Mutex<Beats>);
 
@@ -52,7 +52,7 @@ fn pause(from: Timestamp, to: Timestamp) -> Option<Pause> {
     (to.since(from) >= MIN_PAUSE).then_some(Pause { from, to })
 }
 
-/// Shorter delays are normal for timers on a busy machine.
+/// The shortest delay that counts as a pause. Shorter ones are normal for timers on a busy machine.
 const MIN_PAUSE: Duration = Duration::from_millis(20);
 
 #[cfg(test)]

@@ -15,7 +15,7 @@ use tenure_core::Timestamp;
 
 use super::{Sleep, Timers, now};
 
-/// See [`Timers::time_limit`].
+/// A timer for a server's answer, which is extended if it fires late. See [`Timers::time_limit`].
 #[derive(Debug)]
 pub(crate) struct TimeLimit {
     sleep: Sleep,
@@ -23,7 +23,8 @@ pub(crate) struct TimeLimit {
 }
 
 impl Timers {
-    /// Resolves at `end`, or a little after this process runs again.
+    /// Returns a future that resolves at `end`. If this process was paused or busy at that time,
+    /// the future resolves a little after the process runs again.
     pub(crate) fn time_limit(self: &Rc<Self>, end: Timestamp) -> TimeLimit {
         TimeLimit { sleep: self.sleep_until(end), extensions: 0 }
     }
@@ -43,7 +44,7 @@ impl Timers {
 }
 
 impl TimeLimit {
-    /// Returns whether the limit had an earlier end.
+    /// Moves the limit to `end`, if that is later than its current end. Returns whether it moved.
     pub(crate) fn postpone(&mut self, end: Timestamp) -> bool {
         let is_later = end > self.sleep.end();
         if is_later {
@@ -69,11 +70,13 @@ impl Future for TimeLimit {
     }
 }
 
-/// Timers of an idle host are more punctual.
+/// How late a timer must fire for its limit to be extended. An idle host's timers are more
+/// punctual.
 const MIN_LATENESS: Duration = Duration::from_millis(1);
 
-/// A round trip to another continent.
+/// The longest single extension of a limit: a round trip to another continent.
 const MAX_EXTENSION: Duration = Duration::from_millis(250);
 
-/// On a saturated host, every timer is late.
+/// How many times one limit may be extended. A cap is needed, since on a saturated host every timer
+/// is late.
 const MAX_EXTENSIONS: u8 = 4;

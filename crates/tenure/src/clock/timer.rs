@@ -28,7 +28,7 @@ pub(crate) struct Timers {
 }
 
 impl Timers {
-    /// Must be called inside the engine's runtime.
+    /// Creates the timers. Must be called inside the engine's runtime.
     pub(crate) fn new(pulse: &Arc<Pulse>) -> io::Result<Rc<Self>> {
         Ok(Rc::new(Self {
             alarm: Alarm::new()?,
@@ -46,7 +46,8 @@ impl Timers {
         Sleep { timers: Rc::clone(self), at, id, queued: false }
     }
 
-    /// The end of the last time in which a timer was due, and this thread did not run.
+    /// Returns when this thread's last pause ended. A pause is a time in which a timer was due, but
+    /// the thread did not run.
     pub(crate) fn resumed(&self) -> Timestamp {
         self.pulse.last_pause(now()).map(|pause| pause.to).unwrap_or_default()
     }
@@ -103,7 +104,7 @@ impl std::fmt::Debug for Timers {
     }
 }
 
-/// See [`Timers::sleep_until`].
+/// A future that resolves at a given time. See [`Timers::sleep_until`].
 #[derive(Debug)]
 pub(crate) struct Sleep {
     timers: Rc<Timers>,

@@ -27,9 +27,9 @@ use crate::{
 pub(crate) enum Command {
     /// Acquire a lock.
     Acquire { request: Box<AcquireRequest>, reply: AcquireReply },
-    /// Turn a writer into the reader that the request resumes.
+    /// Turn an exclusive lease into a reader's share, by resuming the reader's token in `request`.
     Downgrade { writer: Holding, request: Box<AcquireRequest>, reply: AcquireReply },
-    /// Let the maximum hold of a lease end at this time, be it earlier or later.
+    /// Move the end of a lease's maximum hold to `end`, which may be earlier or later.
     MoveHoldEnd { lease: LeaseId, end: Timestamp },
     /// Raise a lease's TTL, once.
     Extend { lease: Leased, ttl: Ttl, reply: oneshot::Sender<Result<(), ExtendError>> },
@@ -39,7 +39,7 @@ pub(crate) enum Command {
     Release { lease: LeaseId, reply: Option<ReleaseReply>, open: OpenRelease },
     /// Stop renewing a lease, and leave its key for its TTL.
     Detach { lease: LeaseId, open: OpenRelease },
-    /// Release a hold that is not in this client's table.
+    /// Release a lock by its lock token, without a lease in this client's table.
     ReleaseByToken { release: Box<ops::Release>, reply: NodesReply<Release> },
     /// Take a lock from any holder.
     ForceRelease { force: Box<ops::ForceRelease>, reply: NodesReply<Release> },
@@ -62,11 +62,11 @@ pub(crate) enum Command {
     },
     /// Open the markers of the nodes for locks with at most this TTL.
     OpenMarkers { max_ttl: Ttl, marker_use: MarkerUse, reply: oneshot::Sender<Vec<NodeReport>> },
-    /// Run work that looks at the servers as a whole.
+    /// Run a task on the engine's thread, with direct access to the nodes.
     Task(EngineTask),
     /// Wait for the answers to all releases, then stop. Replies with the number of unanswered ones.
     Close { held: HeldLeases, reply: oneshot::Sender<usize> },
-    /// Reply at this time. Handles have no timers, since they run on any executor.
+    /// Reply at the time `until`. Handles have no timers, since they run on any executor.
     Sleep { until: Timestamp, reply: oneshot::Sender<()> },
     /// Report when every release is written.
     Flush { reply: oneshot::Sender<()> },
@@ -81,7 +81,8 @@ pub(crate) enum Command {
 }
 
 impl Command {
-    /// The lock that the command names, unless it names a lease.
+    /// Returns the lock's key for an acquisition, a release without a lease, an inspection, or a
+    /// read of a job's record. Returns `None` for all other commands.
     pub(super) fn key(&self) -> Option<&LockKey> {
         match self {
             Self::Acquire { request, .. } => Some(&request.key),
@@ -103,7 +104,7 @@ pub(crate) type AcquireReply = oneshot::Sender<Result<Acquired, AcquireError>>;
 /// What becomes of the leases that are still held when a client is closed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum HeldLeases {
-    /// Their keys stay until their TTL ends, since their work may still run.
+    /// Leave their keys until their TTLs end, since their work may still be running.
     Abandon,
     Release,
 }
@@ -138,7 +139,8 @@ pub(crate) struct RecordRead {
     pub(crate) doubt: Option<NodeErrors>,
 }
 
-/// A lease on its way to a guard, and inside it. Dropping it releases the lease.
+/// Ownership of a lease, on its way to a guard and then inside the guard. Dropping it releases the
+/// lease.
 #[derive(Debug)]
 pub(crate) struct Holding {
     id: LeaseId,

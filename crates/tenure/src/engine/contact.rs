@@ -6,8 +6,9 @@ use tenure_core::Quorum;
 
 use crate::error::{NodeError, NodeErrorKind};
 
-/// Until a client has reached its servers, a wrong address is more likely than an outage, so a wait
-/// without a limit gives up. From then on it outlasts every error that may pass.
+/// Whether the client has ever reached its servers. Until then, a wrong address is more likely than
+/// an outage, so even a wait without a limit gives up. Afterwards such a wait outlasts every
+/// transient error.
 #[derive(Debug, Default)]
 pub(super) struct Contact(Cell<bool>);
 
@@ -21,7 +22,8 @@ impl Contact {
         self.0.set(true);
     }
 
-    /// Records a request that has failed at these nodes, and at no others.
+    /// Records a request that has failed with `errors`, and succeeded at all other nodes. It counts
+    /// as contact if enough nodes have shown that their address is right.
     pub(super) fn record_errors<'a>(
         &self,
         quorum: Quorum,

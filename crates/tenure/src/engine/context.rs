@@ -1,4 +1,4 @@
-//! What both protocols work with.
+//! The engine's state that both protocols share.
 
 use std::{io, rc::Rc};
 
@@ -29,7 +29,7 @@ pub(super) struct EngineContext {
 }
 
 impl EngineContext {
-    /// Must be called inside the engine's runtime.
+    /// Creates the context. Must be called inside the engine's runtime.
     pub(super) fn new(inbox: WeakInbox<Command>) -> io::Result<Self> {
         let timers = Timers::new(&inbox.status.pulse)?;
         let releases = Releases::new(&timers, &inbox.status);
@@ -48,7 +48,7 @@ impl EngineContext {
     /// Ends all acquisitions, which then undo themselves. Their callers get `EngineStopped`.
     pub(super) async fn end_acquisitions(&self) {
         while self.acquiring.get() > 0 {
-            // Repeated, since a task that has not run yet does not listen.
+            // Notify repeatedly, since a task that has not run yet is not listening.
             self.closing.notify_waiters();
             tokio::task::yield_now().await;
         }

@@ -4,7 +4,8 @@ use std::rc::Rc;
 
 use tokio::sync::Notify;
 
-/// The number of operations in progress: each has a share of the notification of its end.
+/// Counts operations in progress. Each operation holds a clone of the `Rc`, so the count is the
+/// number of those clones.
 #[derive(Debug, Default)]
 pub(super) struct OpenCount(Rc<Notify>);
 

@@ -1,8 +1,9 @@
 //! Writes the releases of handles in a `static` before the program exits.
 //!
 //! A `static` is never dropped, so the flush of the last handle does not happen. Instead the C
-//! library calls this one when `main` returns, or on [`std::process::exit`]. On Windows the latter
-//! ends the process without the C library, so the keys of such releases expire by their TTL.
+//! library calls this module's flush when `main` returns, or on [`std::process::exit`]. On Windows
+//! the latter ends the process without the C library, so the keys of such releases expire by their
+//! TTL.
 
 use std::{
     mem,
@@ -51,7 +52,7 @@ extern "C" fn flush() {
             let (reply, done) = oneshot::channel();
             inbox.send(Command::Flush { reply });
             flushed.push(done);
-            // It may have become the last handle, and dropping it would stop the engine now.
+            // `inbox` may have become the last handle, and dropping it would stop the engine now.
             mem::forget(inbox);
         }
     }
@@ -62,7 +63,8 @@ extern "C" fn flush() {
     }
 }
 
-/// The engines; none if the list stays locked, which can happen in a forked child.
+/// Takes the registered engines. Returns none if the list is still locked at `end`, which can
+/// happen in a forked child.
 fn engines(end: Instant) -> Vec<WeakInbox<Command>> {
     loop {
         match ENGINES.try_lock() {
@@ -74,10 +76,12 @@ fn engines(end: Instant) -> Vec<WeakInbox<Command>> {
     }
 }
 
-/// How long the drop of the last handle waits for queued releases to be written.
+/// How long the engine goes on writing queued releases, when its last handle is dropped or the
+/// program exits. The waiting thread allows `EXIT_GRACE` more.
 pub(super) const EXIT_FLUSH: Duration = Duration::from_millis(250);
 
-/// The engine ends the flush by itself. This much longer is for a thread that gets no CPU time.
+/// How much longer than `EXIT_FLUSH` to wait for the engine. The engine ends the flush by itself,
+/// so this matters only if its thread gets no CPU time.
 pub(super) const EXIT_GRACE: Duration = Duration::from_millis(50);
 
 /// How often a flush checks whether it is done.

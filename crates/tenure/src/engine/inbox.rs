@@ -6,7 +6,8 @@ use tokio::sync::{OwnedSemaphorePermit, mpsc};
 
 use super::status::EngineStatus;
 
-/// Lets the next call in when it is dropped. `None` for a command that is never delayed.
+/// The permit that admits a command to the engine. Dropping it lets the next call in. `None` for a
+/// command that is never delayed.
 pub(super) type Permit = Option<OwnedSemaphorePermit>;
 
 /// The sending side, for handles. The engine stops when the last one is dropped.
@@ -38,13 +39,13 @@ pub(super) fn channel<C>(status: Arc<EngineStatus>) -> (Inbox<C>, Commands<C>) {
 }
 
 impl<C> Inbox<C> {
-    /// Sends a command. Returns false if the engine has stopped. If the engine's work is counted,
-    /// waits until it has done all it can do now.
+    /// Sends a command. Returns false if the engine has stopped. If all nodes are in memory, also
+    /// waits until the engine is idle.
     pub(crate) fn send(&self, command: C) -> bool {
         self.send_with(command, None)
     }
 
-    /// The same for a command that has waited for its admission.
+    /// Like `send`, for a command that comes with its admission permit.
     pub(super) fn send_with(&self, command: C, permit: Permit) -> bool {
         let command = (command, permit);
         let Some(work) = &self.status.work else { return self.commands.send(command).is_ok() };

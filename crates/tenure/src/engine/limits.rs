@@ -29,12 +29,12 @@ enum LimitSource {
     Wait,
 }
 
-/// Which part of the TTL an attempt may take.
+/// Selects the fraction of the TTL that a request may take.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum LimitRule {
-    /// The attempt needs this very answer.
+    /// The longer limit, for a request whose answer is indispensable.
     Command,
-    /// Other nodes can stand in for one that hangs.
+    /// The shorter limit, for a vote, where other nodes can stand in for one that hangs.
     Vote,
 }
 
@@ -56,7 +56,8 @@ impl Limit {
         if left < own.span { Self { span: left, source: LimitSource::Wait } } else { own }
     }
 
-    /// Adds this limit to the error of a node that exceeded it.
+    /// Adds the length and origin of this limit to a timeout error that has no cause yet. Returns
+    /// other errors unchanged.
     pub(super) fn explain(self, error: NodeError) -> NodeError {
         let is_bare = std::error::Error::source(&error).is_none();
         if error.kind() != NodeErrorKind::TimedOut || !is_bare {
@@ -83,8 +84,8 @@ pub(super) fn too_late(error: NodeError, min_validity: Option<Duration>) -> Node
     ))
 }
 
-/// The limit is a part of the TTL. A far server gets as many round trips as it needs, as long as
-/// its answer can still be useful.
+/// Computes an attempt's time limit as a fraction of the TTL. A distant server gets as many round
+/// trips as it needs, as long as its answer can still be useful.
 fn by_ttl(
     request: &AcquireRequest,
     rule: LimitRule,
@@ -144,16 +145,18 @@ fn vote_limit(ttl: Duration) -> Duration {
 
 const MAX_VOTE: Duration = Duration::from_secs(1);
 
-/// With less, a busy machine would time out on a healthy server.
+/// The shortest computed time limit. With less, a busy machine would time out on a healthy server.
 pub(super) const MIN_LIMIT: Duration = Duration::from_millis(50);
 
-/// More than any healthy server takes for a script.
+/// The usual upper bound of a time limit: more than any healthy server takes for a script.
 pub(super) const MAX_LIMIT: Duration = Duration::from_secs(2);
 
-/// Round trips vary. TCP allows for the mean plus four deviations (RFC 6298).
+/// How many round trips a time limit allows for, since round trips vary. TCP allows for the mean
+/// plus four deviations (RFC 6298).
 pub(super) const TRIPS: u32 = 4;
 
-/// For a node without a measurement: two round trips to another continent, to connect and to ask.
+/// The time allowed for a node whose round trip is not measured yet: two round trips to another
+/// continent, to connect and to ask.
 const UNMEASURED: Duration = Duration::from_millis(500);
 
 /// The minimum limit of the last attempt of a wait. A healthy server on a busy machine answers

@@ -5,9 +5,10 @@ use tenure_core::MarkerMode;
 /// What a request does with a node's marker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum MarkerUse {
-    /// It checks the marker in this mode.
+    /// Check the marker in the given mode.
     Mode(MarkerMode),
-    /// It opens the node for an operator whatever closed it, and declares the longest TTL anew.
+    /// Open the node at an operator's request, whatever closed it, and declare the longest TTL
+    /// anew.
     Reopen,
 }
 

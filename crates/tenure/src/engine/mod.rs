@@ -12,8 +12,9 @@
 //!
 //! Each of these has a test:
 //!
-//! * Dropping the last handle (client, lock or guard) waits at most 250 ms, until the queued
-//!   releases are *written* and earlier requests are answered. `close` waits for all replies.
+//! * Dropping the last handle (client, lock or guard) waits until the queued releases are *written*
+//!   and earlier requests are answered. The engine gives up after 250 ms, and the drop waits at
+//!   most 300 ms even if the engine's thread does not run. `close` waits for all replies.
 //! * Requested releases are written before the program exits, and delay the exit by at most 300 ms,
 //!   even for a client in a `static` (`exit.rs`).
 //! * A panic ends the whole engine: pending calls return `EngineStopped`, every `lost()` resolves,
@@ -22,7 +23,7 @@
 //! * In a forked child every call returns `EngineStopped`, and a dropped guard releases nothing. On
 //!   Linux, a page that the kernel wipes identifies the child, since in a PID namespace it may have
 //!   its parent's process id.
-//! * Callers await replies outside the budget of a surrounding tokio task.
+//! * Callers await replies outside the cooperative scheduling budget of a surrounding tokio task.
 //! * If all nodes are in memory, the engine finishes its work before a call returns
 //!   (`runtime/quiet.rs`).
 //! * Deadlines use the lease clock; on Linux, a timerfd on `CLOCK_BOOTTIME`. Rust's `Instant` and
@@ -103,7 +104,8 @@ struct Inner {
     has_one_primary: bool,
     /// How many replicas must acknowledge a write.
     replicas: u32,
-    /// What the primaries have, once they have proved not to be a sharding proxy.
+    /// Which keys a script may use together. Cached once the servers have proved not to be behind a
+    /// sharding proxy.
     key_space: OnceLock<KeySpace>,
     admission: Admission,
     inbox: Inbox<Command>,
@@ -111,7 +113,8 @@ struct Inner {
     reports: Mutex<Reports>,
 }
 
-/// Says whether the engine could start. Disconnected when its thread ends.
+/// Receives whether the engine could start. The channel is disconnected when the engine's thread
+/// ends.
 type Reports = std_mpsc::Receiver<io::Result<()>>;
 
 impl Engine {
@@ -189,8 +192,8 @@ impl Engine {
             .await?
     }
 
-    /// Whether `owner` is still the lock's primary, and has this receipt, and so do its replicas;
-    /// `None` if the engine has stopped.
+    /// Returns whether `owner` is still the lock's primary, and both it and its replicas have the
+    /// receipt. Returns `None` if the engine has stopped.
     pub(crate) async fn touch_receipt(
         &self,
         touch: ops::TouchReceipt,
@@ -200,7 +203,8 @@ impl Engine {
             let node = access.nodes.into_iter().next()?.node;
             let key = touch.key.clone();
             let answer = node.ask(touch, limits::MAX_LIMIT).await;
-            // Only an answer of the current owner arrives.
+            // An answer always comes from the lock's current primary, so check that this is
+            // `owner`.
             Some(answer.map(|has_receipt| has_receipt && node.owner_of(&key) == Some(owner)))
         };
         self.with_nodes(ask).await?
@@ -229,7 +233,8 @@ impl Engine {
             node.link(Some(&key)).key_space(key, limits::MAX_LIMIT).await
         };
         let found = self.with_nodes(ask).await??;
-        // The signs of a proxy may also be those of a permission that is granted later.
+        // Do not cache a suspected proxy: the same signs may come from a missing permission, which
+        // may be granted later.
         if found != KeySpace::MayBeSharded {
             self.0.key_space.get_or_init(|| found);
         }
@@ -307,7 +312,7 @@ impl Engine {
 }
 
 impl WeakEngine {
-    /// `None` if the engine's last handle is gone.
+    /// Returns a strong handle, or `None` if the engine's last one is gone.
     pub(crate) fn upgrade(&self) -> Option<Engine> {
         self.0.upgrade().map(Engine)
     }
@@ -323,7 +328,7 @@ impl WeakEngine {
 
 impl Inner {
     /// Creates the state that handles share, and what the engine's thread needs. Until that thread
-    /// runs, this one counts as the engine's.
+    /// runs, the calling thread counts as the engine's.
     fn new(nodes: Vec<Address>, status: Arc<EngineStatus>) -> (Self, Setup) {
         let servers = nodes.iter().map(ToString::to_string).collect();
         let (inbox, commands) = inbox::channel(Arc::clone(&status));
@@ -373,8 +378,8 @@ impl Drop for Inner {
             return;
         }
         if self.inbox.send(Command::Stop) {
-            // In both cases there is nothing more to do: the engine has ended, or it takes too
-            // long.
+            // Ignore the result: whether the engine has ended or takes too long, there is nothing
+            // more to do.
             _ = self.reports().recv_timeout(EXIT_FLUSH + EXIT_GRACE);
         }
     }

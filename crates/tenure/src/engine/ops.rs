@@ -32,7 +32,7 @@ pub(super) trait Request: 'static {
 
     fn into_op(self) -> Op;
 
-    /// `None` if the reply is not one to this request.
+    /// Extracts the answer from a reply. Returns `None` if this request cannot get such a reply.
     fn read(reply: Reply) -> Option<Self::Answer>;
 }
 
@@ -66,7 +66,7 @@ pub(super) struct PendingAnswer<R> {
 }
 
 impl<R: Request> PendingAnswer<R> {
-    /// Has `send` queue the request at this node.
+    /// Queues `request` at `node` by calling `send`, and returns the pending answer.
     pub(super) fn of(
         node: &Rc<dyn Node>,
         request: R,
@@ -117,7 +117,7 @@ pub(super) struct Acquire(pub(super) Op);
 /// A node's answer to [`Acquire`].
 #[derive(Clone, Debug)]
 pub(super) enum AcquireAnswer {
-    /// `slots` is empty unless the token has a share.
+    /// The lock was granted. `slots` is empty unless the lock token is that of a share.
     Granted {
         fencing_token: FencingToken,
         slots: Vec<u32>,
@@ -129,7 +129,8 @@ pub(super) enum AcquireAnswer {
         ticket: Ticket,
         position: u64,
         last_fencing_token: Option<FencingToken>,
-        /// The mean head start, if the lock is overloaded.
+        /// The mean of the random head start that waiters get in the queue, if the lock is
+        /// overloaded.
         spread: Option<Duration>,
     },
     /// The node has removed many dead waiters, and has more. The caller must ask again.
@@ -170,7 +171,7 @@ pub(super) fn still_cleaning(node: &dyn Node) -> NodeError {
     error.with_source("it is still removing old entries from the lock's queue")
 }
 
-/// Like [`Acquire`], at one of several nodes.
+/// Like [`Acquire`], but sent to one node of a quorum.
 #[derive(Clone, Debug)]
 pub(super) struct Vote(pub(super) Op);
 
@@ -178,7 +179,8 @@ pub(super) struct Vote(pub(super) Op);
 #[derive(Clone, Debug)]
 pub(super) struct Ballot {
     pub(super) answer: Result<AcquireAnswer, FenceFault>,
-    /// Only if the op proposed a fencing token.
+    /// The node's last fencing token and clock. Present only if the request proposed a fencing
+    /// token.
     pub(super) counter: Option<Counter>,
 }
 
@@ -224,7 +226,7 @@ impl Request for Confirm {
     }
 }
 
-/// See [`Op::Renew`].
+/// A request to renew several leases. See [`Op::Renew`].
 pub(super) struct Renew(pub(super) Vec<RenewRequest>);
 
 impl Request for Renew {
@@ -255,28 +257,32 @@ impl Request for RenewOne {
     }
 }
 
-/// An [`Op::Release`] that can be repeated: each request has what then remains of the cool-down.
+/// An [`Op::Release`] that can be repeated. Each request carries what then remains of the
+/// cool-down, the rest of a minimum hold.
 #[derive(Clone, Debug)]
 pub(crate) struct Release {
     pub(super) key: LockKey,
     pub(super) token: Token,
     pub(super) policy: Policy,
     pub(super) cleanup: PendingCleanup,
-    /// Keeps waiters from the lock until this time. The token holds it meanwhile.
+    /// The rest of a minimum hold: a placeholder token that keeps the lock from waiters, and until
+    /// when.
     pub(super) cool_down: Option<(Token, Timestamp)>,
-    /// Raises the node's counter to this, and has the node notify all waiters.
+    /// The fencing token to which the node raises its last one. With it, the node also notifies all
+    /// waiters.
     pub(super) fencing_token: Option<FencingToken>,
     pub(super) timeouts: Option<Timeouts>,
 }
 
 impl Release {
-    /// The release of a token that is in no queue, and has no request under way.
+    /// Creates the release of a lock token that is in no queue, and has no request in flight.
     pub(crate) fn new(key: LockKey, token: Token, policy: Policy) -> Self {
         let cleanup = PendingCleanup::default();
         Self { key, token, policy, cleanup, cool_down: None, fencing_token: None, timeouts: None }
     }
 
-    /// Makes a node refuse a forced release: if it arrived late, it would delete the next holder's key.
+    /// Creates the undo of a forced release, which makes a node refuse it. If the forced release
+    /// arrived late, it would delete the next holder's key.
     pub(super) fn undoing(force: &ForceRelease) -> Self {
         Self::new(force.key.clone(), force.token.clone(), force.policy).with_tombstone()
     }
@@ -342,7 +348,7 @@ impl Request for Inspect {
     }
 }
 
-/// See [`Op::Poll`].
+/// A request to poll for several queued waiters. See [`Op::Poll`].
 pub(super) struct Poll(pub(super) Vec<tenure_core::Poll>);
 
 impl Request for Poll {
@@ -404,8 +410,9 @@ pub(super) struct Probe(Op);
 impl Probe {
     pub(super) const CLOCK: Self = Self(Op::Clock);
 
-    /// Changes nothing, and reaches the server of this lock. The clock is read wherever the marker
-    /// is, which may be another shard.
+    /// Creates a request that changes nothing, and reaches this lock's server. In a cluster it
+    /// reads a job's record, since the clock is read wherever the marker is, which may be another
+    /// shard.
     pub(super) fn toward(key: &LockKey, node: &dyn Node) -> Self {
         match node.sharding() {
             Some(sharding) if sharding.is_known() => {
@@ -415,7 +422,7 @@ impl Probe {
         }
     }
 
-    /// Acquires the lock that `release` gives back.
+    /// Creates a trial acquisition of the lock that `release` will give back.
     pub(super) fn trial(release: &Release, ttl: Ttl, proposal: Option<FencingToken>) -> Self {
         let Release { key, token, policy, .. } = release.clone();
         Self(Op::Acquire { key, token, policy, ttl, proposal, waiter_info: None })

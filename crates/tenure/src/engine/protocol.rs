@@ -29,8 +29,8 @@ pub(super) trait Protocol: Acquiring + Renewing + Releasing + Inspecting {
     /// Whether each node is one vote among several, and so must be a single server.
     const NODES_VOTE: bool;
 
-    /// Spawns the protocol's tasks, which run for as long as the engine does. Sends nothing. `None`
-    /// without a node.
+    /// Creates the protocol and spawns its tasks, which run for as long as the engine does. Sends
+    /// nothing. Returns `None` if `nodes` is empty.
     fn start(context: EngineContext, nodes: &[(Rc<dyn Node>, &Address)]) -> Option<Rc<Self>>;
 }
 
@@ -53,11 +53,11 @@ pub(super) trait Releasing {
     /// Stops renewing a lease, and leaves its key for its TTL.
     fn detach(self: &Rc<Self>, lease: LeaseId);
 
-    /// Lets the maximum hold of a lease end at this time, be it earlier or later.
+    /// Moves the end of a lease's maximum hold to `end`, which may be earlier or later.
     fn move_hold_end(&self, lease: LeaseId, end: Timestamp);
 
-    /// Turns a writer into the reader that the request resumes. Unless the caller gets that reader,
-    /// the lock is released.
+    /// Turns an exclusive lease into a reader's share, by resuming the reader's token in `request`.
+    /// Unless the caller gets that share, the lock is released.
     fn downgrade(
         self: &Rc<Self>,
         writer: Holding,
@@ -65,7 +65,7 @@ pub(super) trait Releasing {
         reply: AcquireReply,
     );
 
-    /// Releases a hold that is not in this client's table.
+    /// Releases a lock by its lock token, without a lease in this client's table.
     fn release_by_token(
         self: &Rc<Self>,
         release: ops::Release,
@@ -77,7 +77,8 @@ pub(super) trait Releasing {
         force: ops::ForceRelease,
     ) -> Answering<Result<Release, NodeErrors>>;
 
-    /// Whether a voter that is not known to have failed has yet to answer a release or an undo.
+    /// Whether a node of a quorum that is not known to have failed has yet to answer a release or
+    /// an undo.
     fn expects_late_answers(&self) -> bool {
         false
     }
@@ -94,7 +95,8 @@ pub(super) trait Inspecting {
         max_ttl: Ttl,
     ) -> Answering<Result<Inspection, NodeErrors>>;
 
-    /// With `since`, also finds out whether a newer record may have been written within this time.
+    /// Reads the record of a job. With `since`, also finds out whether a newer record may have been
+    /// written within that time.
     fn read_record(
         &self,
         read: ops::ReadRecord,
@@ -117,7 +119,8 @@ pub(super) trait Inspecting {
     fn open_markers(&self, max_ttl: Ttl, marker_use: MarkerUse) -> Answering<Vec<NodeReport>>;
 }
 
-/// The report about a node without trouble. Tries what its server offers if it `has_answered`.
+/// Creates a node's report, with no error in it yet. If the node `has_answered`, also probes which
+/// features its server offers.
 pub(super) async fn blank_report(
     node: &Rc<dyn Node>,
     key: Option<&LockKey>,

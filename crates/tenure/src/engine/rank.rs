@@ -21,16 +21,20 @@ impl Rank {
     }
 }
 
-/// What distinguishes a call from others on the same terms, apart from its wait.
+/// The inputs that decide a call's position among the other callers of its local queue, apart from
+/// its wait.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Ranking {
-    /// A candidate of an election stays patient although earlier ones were cancelled.
+    /// Whether the caller is a candidate of an election. A candidate counts as able to wait long
+    /// even if earlier callers were cancelled.
     pub(crate) is_candidate: bool,
-    /// The best rank with which a set has won its earlier keys. With a new rank for each key, the set
-    /// would win the first one early, and keep it unused.
+    /// For a set of keys, the best rank with which it has won its earlier keys. With a new rank for
+    /// each key, the set would win the first one early, and keep it unused.
     pub(crate) rank_of_set: Option<Rank>,
     /// When the engine began the call.
     pub(super) began: Timestamp,
-    /// What the engine has decided then: see [`Arrival`](super::overload::Arrival).
+    /// Whether the call is queued as patient, which means without a head start and in order of
+    /// arrival. The engine decides this when the call begins: see
+    /// [`Arrival`](super::overload::Arrival).
     pub(super) is_patient: bool,
 }

@@ -1,4 +1,4 @@
-//! Keeps the release of a lease behind the record of its job.
+//! Delays the release of a lease until the record of its job is written.
 //!
 //! A server writes a record only for the holder of the lock. If the caller is cancelled meanwhile,
 //! its guard is dropped at once, but the record may have to be repeated, or use the connection that
@@ -25,7 +25,8 @@ pub(super) struct Recordings {
 }
 
 struct Recording {
-    /// `None` once the record is late, and no longer delays other calls.
+    /// The lock whose later commands wait for this record. `None` once the record is late, and no
+    /// longer delays them.
     key: Option<LockKey>,
     release: Option<Command>,
     _delays_close: ReleaseInProgress,
@@ -47,7 +48,8 @@ impl Recordings {
         self.by_lease.borrow().is_empty()
     }
 
-    /// Returns the command unless it must wait.
+    /// Returns the command if it can run now. Otherwise keeps it for later, since it must follow
+    /// the record of a job.
     pub(super) fn admit(&self, command: Command, permit: Permit) -> Option<(Command, Permit)> {
         let mut behind_release = self.behind_release.borrow_mut();
         if let Command::Release { lease, .. } = &command
@@ -72,12 +74,13 @@ impl Recordings {
         key.and_then(|key| self.behind_release.borrow_mut().remove(&key)).unwrap_or_default()
     }
 
-    /// Returns the release that has waited for the record.
+    /// Marks the lease's record as finished, and returns the release that has waited for it, if
+    /// any.
     pub(super) fn end(&self, lease: LeaseId) -> Option<Command> {
         self.by_lease.borrow_mut().remove(&lease)?.release
     }
 
-    /// Their callers get `EngineStopped`.
+    /// Drops the commands that wait behind a release. Their callers get `EngineStopped`.
     pub(super) fn drop_later_commands(&self) {
         self.behind_release.take();
     }

@@ -13,21 +13,21 @@ use tenure_core::{
 use super::{ops, overload::WaitLimit, rank::Ranking};
 use crate::event::Class;
 
-/// Without a wait, an acquisition neither queues nor needs a second connection.
+/// The wait of a single try. Such an acquisition neither queues nor needs a second connection.
 pub(crate) const ONE_ATTEMPT: Wait = Wait::Within(Duration::ZERO);
 
-/// What to acquire, and how. Two requests are equal if they have the same terms, however long each
-/// waits. Their callers share a local queue.
+/// What to acquire, and how. Two requests are equal if they have the same key and settings, however
+/// long each waits. The callers of equal requests share a local queue.
 #[derive(Clone, Debug)]
 pub(crate) struct AcquireRequest {
     pub(crate) key: LockKey,
     pub(crate) kind: AcquireKind,
-    /// The terms of new tokens, unless they take the whole lock. Never with several nodes.
+    /// The share to acquire, or `None` for the whole lock. A quorum has no shares.
     pub(crate) share: Option<Share>,
     pub(crate) settings: LeaseSettings,
     pub(crate) policy: Policy,
-    /// The lock stays held for at least this long, even if it is released earlier. The handle
-    /// says from when.
+    /// The minimum hold: the lock stays held for at least this long, even if it is released
+    /// earlier. The handle decides when that time begins.
     pub(crate) min_hold: Option<Duration>,
     pub(crate) wait: Wait,
     /// The end of a wait that spans several acquisitions. It limits the time for an answer, even to
@@ -55,7 +55,8 @@ impl AcquireRequest {
         WaitLimit::of(self.wait, self.ranking.is_candidate)
     }
 
-    /// When the caller stops waiting for answers. A single try has no such time of its own.
+    /// Returns the time at which the caller stops waiting for answers. A single try has no such
+    /// time of its own.
     pub(super) fn answer_by(&self, waiting: &Waiting) -> Option<Timestamp> {
         match self.wait {
             Wait::Within(budget) if !budget.is_zero() => {
@@ -65,7 +66,8 @@ impl AcquireRequest {
         }
     }
 
-    /// Names each field, so that a new one cannot be forgotten.
+    /// Returns the fields by which requests are compared and hashed. The pattern names every field,
+    /// so that a new one cannot be forgotten.
     fn terms(&self) -> impl Eq + Hash {
         let Self {
             key,
@@ -107,7 +109,7 @@ impl AcquireRequest {
         }
     }
 
-    /// The request to a node to raise its counter to the fencing token of this attempt.
+    /// Creates the request that makes a node raise its last fencing token to that of this attempt.
     pub(super) fn confirmation(&self, token: Token, fencing_token: FencingToken) -> ops::Confirm {
         let ttl = self.settings.ttl;
         ops::Confirm { key: self.key.clone(), token, policy: self.policy, ttl, fencing_token }

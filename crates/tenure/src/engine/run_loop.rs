@@ -99,7 +99,8 @@ impl<P: Protocol> RunLoop<P> {
             Command::Revalidate { lease, reply } => {
                 self.answer(reply, permit, Rc::clone(protocol).revalidate(lease));
             }
-            // `_open` counts the release until the protocol does, or an exit could miss it.
+            // `_open` keeps the release counted until the protocol counts it, or an exit could miss
+            // it.
             Command::Release { lease, reply, open: _open } => protocol.release(lease, reply),
             Command::Detach { lease, open: _open } => protocol.detach(lease),
             Command::ReleaseByToken { release, reply } => {
@@ -190,7 +191,7 @@ impl<P: Protocol> RunLoop<P> {
         });
     }
 
-    /// The same for a report about each node.
+    /// Like `pass_on`, for a result that has one report for each node.
     fn pass_on_reports(
         &self,
         reply: oneshot::Sender<Vec<NodeReport>>,
@@ -206,8 +207,8 @@ impl<P: Protocol> RunLoop<P> {
         });
     }
 
-    /// All callers are gone, so acquisitions undo themselves, and only the releases remain to be
-    /// written.
+    /// Stops the engine after its last handle was dropped. All callers are gone, so acquisitions
+    /// undo themselves, and only the releases remain to be written.
     async fn stop(self: &Rc<Self>, commands: &mut Commands<Command>) {
         let is_done = || {
             while let Some((command, permit)) = commands.try_recv() {
@@ -222,8 +223,8 @@ impl<P: Protocol> RunLoop<P> {
     async fn close(self: &Rc<Self>, held: HeldLeases, commands: &mut Commands<Command>) -> usize {
         self.recordings.drop_later_commands();
         self.context().end_acquisitions().await;
-        // A caller may have stopped waiting just when it got the lock. Its release was queued after
-        // `Close`. So may be the record of a job that has just ended.
+        // A caller may have stopped waiting just when it got the lock, so its release was queued
+        // after `Close`. The record of a job that has just ended may be queued there too.
         while let Some((command, permit)) = commands.try_recv() {
             if let Command::Release { .. } | Command::Detach { .. } | Command::WriteRecord { .. } =
                 command
@@ -231,7 +232,8 @@ impl<P: Protocol> RunLoop<P> {
                 self.handle(command, permit);
             }
         }
-        // Only now, or a release would hand its lock to a waiter of this very client.
+        // Release only after the acquisitions have ended, or a release would hand its lock to a
+        // waiter of this very client.
         if held == HeldLeases::Release {
             for (lease, cell) in self.protocol.all_leases() {
                 let open = cell.open_release();
@@ -298,7 +300,7 @@ impl<P: Protocol> RunLoop<P> {
         });
     }
 
-    /// Waits until everything is written, at most as long as the exit flush.
+    /// Waits until `is_done` returns true, for at most `EXIT_FLUSH`.
     async fn flush(&self, mut is_done: impl FnMut() -> bool) {
         let end = clock::now() + EXIT_FLUSH;
         loop {
@@ -316,5 +318,5 @@ impl<P: Protocol> RunLoop<P> {
     }
 }
 
-/// Between two requests to write a record.
+/// The pause between two requests to write a job's record.
 const RECORD_PAUSE: Duration = Duration::from_millis(50);

@@ -16,7 +16,8 @@ pub(crate) struct EngineStatus {
     process: Process,
     /// Records whether the engine's thread ran on time.
     pub(super) pulse: Arc<Pulse>,
-    /// Shared by the requested releases that no server has answered yet.
+    /// Counts the requested releases that no server has answered yet: each holds a clone of this
+    /// `Arc`.
     open: Arc<()>,
     /// Counts what the engine has to do, if all its nodes are in memory.
     pub(super) work: Option<Arc<Work>>,
@@ -43,7 +44,7 @@ impl EngineStatus {
         self.process.is_current()
     }
 
-    /// Counts a release from now on.
+    /// Counts a release as unanswered, until the returned value is dropped.
     pub(super) fn open_release(&self) -> OpenRelease {
         OpenRelease(Arc::clone(&self.open))
     }

@@ -18,12 +18,13 @@ use tenure_core::Timestamp;
 use crate::clock;
 
 thread_local! {
-    /// `None` on all threads but those of engines.
+    /// This thread's state of busy polling. `None` on all threads but those of engines.
     static BUSY_POLL: RefCell<Option<BusyPoll>> = const { RefCell::new(None) };
 }
 
 struct BusyPoll {
-    /// Once this is woken, the runtime polls its sockets without sleeping.
+    /// The waker of the runtime's main future. Waking it makes the runtime poll its sockets without
+    /// sleeping.
     runtime: Waker,
     reply: PollWindow,
     command: PollWindow,
@@ -35,7 +36,7 @@ pub(crate) async fn during(work: impl Future<Output = ()>) {
     let [reply, command] = [FOR_REPLY, FOR_COMMAND].map(PollWindow::new);
     BUSY_POLL.set(Some(BusyPoll { runtime, reply, command }));
     work.await;
-    // The waker would keep the runtime's descriptors open.
+    // Drop the waker, which would keep the runtime's descriptors open.
     BUSY_POLL.set(None);
 }
 
@@ -54,7 +55,8 @@ pub(crate) fn reply_read() {
 
 /// Records that a caller has sent a command.
 pub(crate) fn command_received() {
-    // Most commands of a burst find no window, and need not read the clock.
+    // During a burst, most commands arrive while the thread is not polling for one, and need not
+    // read the clock.
     BUSY_POLL.with_borrow_mut(|poll| {
         if let Some(poll) = poll
             && poll.command.end.is_some()
@@ -68,7 +70,8 @@ pub(crate) fn command_received() {
 pub(crate) fn before_sleep() {
     update(|poll, now| {
         if poll.reply.is_open(now) || poll.command.is_open(now) {
-            // In this order, since a command for a runtime that is awake needs no system call.
+            // Wake before yielding, since sending a command to a runtime that is awake needs no
+            // system call.
             poll.runtime.wake_by_ref();
             thread::yield_now();
         }
@@ -105,7 +108,7 @@ impl PollWindow {
         }
     }
 
-    /// Records the event.
+    /// Records that the awaited event has come. If a window is open, ends it and counts a hit.
     fn close(&mut self, now: Timestamp) {
         if self.is_open(now) {
             (self.end, self.backoff) = (None, self.backoff.div_ceil(2));
@@ -121,13 +124,15 @@ impl PollWindow {
     }
 }
 
-/// Two round trips on one host. One takes 20 to 50 µs.
+/// How long to poll for a reply: two round trips on one host, each of which takes 20 to 50 µs.
 const FOR_REPLY: Duration = Duration::from_micros(100);
 
-/// Enough to wake a caller. Twice as long was no faster: see `docs/contributing/decisions.md`.
+/// How long to poll for a caller's next command, which is enough to wake the caller. Twice as long
+/// was no faster: see `docs/contributing/decisions.md`.
 const FOR_COMMAND: Duration = Duration::from_micros(50);
 
-/// At this limit, misses cost less than 1 µs per request.
+/// The most windows that are skipped after a miss. At this limit, misses cost less than 1 µs per
+/// request.
 const MAX_BACKOFF: u32 = 256;
 
 #[cfg(test)]

@@ -18,7 +18,8 @@ use super::task;
 
 type Call = Pin<Box<dyn Future<Output = ()>>>;
 
-/// Starts futures. The task owns them, so they end with the engine although they refer to it.
+/// A handle that starts futures in the shared task. The task owns the futures, so they end with the
+/// engine although they refer to it.
 #[derive(Clone, Debug)]
 pub(crate) struct Calls(Weak<Arrivals>);
 
@@ -39,13 +40,14 @@ impl Arrivals {
             while running.poll_next_unpin(cx) == Poll::Ready(Some(())) {}
             Poll::Ready(())
         });
-        // The runtime's budget is meant for one future, and not for thousands.
+        // Bypass tokio's cooperative scheduling budget, which is meant for one future, and not for
+        // thousands.
         _ = pin!(tokio::task::unconstrained(run)).poll(&mut Context::from_waker(task));
     }
 }
 
 impl Calls {
-    /// Must be called inside the engine's runtime.
+    /// Spawns the task that runs the futures. Must be called inside the engine's runtime.
     pub(crate) fn start() -> Self {
         let arrivals = Rc::new(Arrivals::default());
         let calls = Self(Rc::downgrade(&arrivals));
@@ -56,11 +58,12 @@ impl Calls {
         calls
     }
 
-    /// Runs the futures that are ready now, without waiting for the turn of their task. None of them
-    /// may call this.
+    /// Runs the futures that are ready now, without waiting for the turn of their task. None of
+    /// those futures may call this method.
     pub(crate) fn run_ready(&self) {
         if let Some(arrivals) = self.0.upgrade() {
-            // Without a waker, the task has its first turn still to come.
+            // If the task has no waker yet, it has not run, and will poll the futures at its first
+            // turn.
             arrivals.poll(arrivals.task.get().unwrap_or_else(|| Waker::noop()));
         }
     }

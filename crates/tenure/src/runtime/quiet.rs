@@ -13,7 +13,7 @@ use std::{
 
 use crate::address::Address;
 
-/// Engines that may cause work for each other.
+/// Tracks when a group of engines that may cause work for each other is idle.
 #[derive(Debug, Default)]
 struct Quiet {
     state: Mutex<WorkState>,
@@ -24,11 +24,11 @@ struct Quiet {
 struct WorkState {
     /// The number of engines with work.
     busy: usize,
-    /// How often this number has become zero.
+    /// How often `busy` has dropped to zero.
     moments: u64,
 }
 
-/// The work of one engine.
+/// Tracks whether one engine has work left.
 #[derive(Debug)]
 pub(crate) struct Work {
     quiet: Arc<Quiet>,
@@ -37,7 +37,7 @@ pub(crate) struct Work {
 
 #[derive(Debug, Default)]
 struct Load {
-    /// Commands and messages that the engine has not received yet.
+    /// The number of commands and messages that were sent to the engine, but not received yet.
     coming: usize,
     is_busy: bool,
     is_over: bool,
@@ -59,7 +59,7 @@ impl Work {
             Address::Server(_) => None,
         });
         let names: Vec<_> = names.collect::<Option<_>>()?;
-        // Clients share the tables that have a name.
+        // Clients share the tables that have a name, so their engines are tracked together.
         static SHARED: LazyLock<Arc<Quiet>> = LazyLock::new(Arc::default);
         let quiet = if names.contains(&true) { Arc::clone(&SHARED) } else { Arc::default() };
         Some(Arc::new(Self { quiet, load: Mutex::default() }))
@@ -84,12 +84,12 @@ impl Work {
         load.coming = load.coming.saturating_sub(1);
     }
 
-    /// The engine has work again.
+    /// Marks the engine as busy.
     pub(crate) fn resume(&self) {
         self.begin(&mut lock(&self.load));
     }
 
-    /// The engine is idle, unless messages are on their way.
+    /// Marks the engine as idle, unless messages are on their way to it.
     pub(crate) fn rest(&self) {
         let mut load = lock(&self.load);
         if load.coming == 0 {
@@ -97,14 +97,15 @@ impl Work {
         }
     }
 
-    /// The engine has stopped.
+    /// Marks the engine as stopped, so that it never counts as busy again.
     pub(crate) fn stop(&self) {
         let mut load = lock(&self.load);
         load.is_over = true;
         self.end(&mut load);
     }
 
-    /// Waits until all engines are idle, or have been since the count `moments`.
+    /// Waits until all engines are idle, or have been idle at some point since `expect` returned
+    /// `moments`.
     pub(crate) fn until_quiet(&self, moments: u64) {
         if IS_ENGINE.get() {
             return;
@@ -134,10 +135,12 @@ impl Work {
     }
 }
 
-/// Ignores poisoning: each change is a single assignment, so a panic leaves no half-made change.
+/// Locks a mutex, and ignores poisoning: each change is a single assignment, so a panic leaves no
+/// half-made change.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// An engine of tables in memory needs microseconds. This limit is for one that gets no CPU time.
+/// The longest wait for the engines to become idle. They usually need microseconds, so this limit
+/// is for an engine that gets no CPU time.
 const MAX: Duration = Duration::from_secs(1);

@@ -33,19 +33,20 @@ pub(in crate::engine) trait Acquiring: 'static {
         request: &'a AcquireRequest,
     ) -> Result<Self::Acquisition<'a>, AcquireError>;
 
-    /// The settings of a lock as these nodes need them.
+    /// Adjusts a lock's policy to what this protocol's nodes need.
     fn adapt(&self, policy: Policy) -> Policy;
 
     /// Releases a lease that no caller has received.
     fn give_back(self: &Rc<Self>, lease: LeaseId);
 
-    /// Keeps a wait with its lease, whose end counts for the local queue.
+    /// Stores with a lease how long its caller waited, so that the local queue can learn at the
+    /// release whether that caller ran out of time.
     fn record_wait(&self, lease: LeaseId, wait: ServedWait);
 
     /// Whether this client holds the lock. Examines every lease.
     fn holds(&self, key: &LockKey) -> bool;
 
-    /// The flow control that the attempts at this lock pass.
+    /// Returns the flow control that limits the attempts at this lock's server or servers.
     fn flow(&self, key: &LockKey) -> Rc<Flow>;
 
     /// Whether the nodes queue the waiters for this lock.
@@ -53,16 +54,18 @@ pub(in crate::engine) trait Acquiring: 'static {
 
     fn quorum(&self) -> Quorum;
 
-    /// The name in errors that concern the nodes as a whole.
+    /// The node name to use in errors that concern all nodes together.
     fn name(&self) -> &Arc<str>;
 
-    /// The known round trip within which enough nodes answer about this lock.
+    /// Returns the measured round-trip time to this lock's server; in a quorum, to the fastest
+    /// majority.
     fn round_trip(&self, key: &LockKey) -> Duration;
 
-    /// The backlog within which enough nodes answer about this lock.
+    /// Returns how far this lock's server is behind with its answers; in a quorum, the fastest
+    /// majority.
     fn backlog(&self, key: &LockKey) -> Backlog;
 
-    /// Has that backlog measured again now and then, while no attempt does so.
+    /// Keeps the measurement of the server's backlog up to date while no attempts are being sent.
     fn measure_backlog(&self, key: &LockKey);
 
     /// Sends a request that changes nothing, and waits until enough nodes have answered it, or for
@@ -72,8 +75,8 @@ pub(in crate::engine) trait Acquiring: 'static {
 
 /// One acquisition: its attempts, until it holds the lock or gives up.
 ///
-/// Dropping it sends a release behind every request of it, so no key and no place in a queue remain
-/// on any node.
+/// Dropping an acquisition sends a release after its requests, so that no key and no queue entry
+/// remain on any node.
 pub(in crate::engine) trait Acquisition {
     /// Makes one attempt, and decides what follows.
     async fn attempt(&mut self, progress: &mut Progress<'_>) -> Decision;
@@ -96,7 +99,8 @@ pub(in crate::engine) trait Acquisition {
     fn hold(self, fencing_token: FencingToken) -> Leased;
 }
 
-/// The token for the next attempts.
+/// Returns the lock token for the next attempts: the caller's own if it resumes a lease, and
+/// otherwise a new random one.
 pub(in crate::engine) fn token_for(request: &AcquireRequest) -> Result<Token, AcquireError> {
     if let AcquireKind::Resume(token) = &request.kind {
         return Ok(token.clone());
@@ -118,8 +122,8 @@ pub(in crate::engine) fn token_for(request: &AcquireRequest) -> Result<Token, Ac
     })
 }
 
-/// Disposes of a result whose caller is gone. A dropped lease would send its release through the
-/// inbox, behind that caller's next call.
+/// Disposes of a result whose caller is gone, and releases its lease directly. A dropped lease
+/// would send its release through the engine's command channel, behind that caller's next call.
 pub(in crate::engine) fn discard(
     protocol: &Rc<impl Acquiring>,
     unwanted: Result<Acquired, AcquireError>,

@@ -1,8 +1,8 @@
 //! The loop of an acquisition: attempts, until one succeeds or the wait ends.
 //!
 //! The protocol's `Acquisition` makes each attempt and decides what follows, and core's `Waiting`
-//! says when. It also undoes an attempt that is dropped, or whose result is unknown, by a release
-//! *behind* the attempt's own request.
+//! says when. The `Acquisition` also undoes an attempt that is dropped, or whose result is unknown,
+//! by a release *behind* the attempt's own request.
 
 use std::{iter, rc::Rc};
 
@@ -43,11 +43,12 @@ pub(in crate::engine) async fn until_settled<P: Acquiring>(
             let priority =
                 if caller.is_urgent() { Priority::Urgent } else { acquisition.priority() };
             let mut reservation = protocol.flow(&request.key).reserve(priority);
-            // A waiter in the queue may pass a backlog, since it leaves an undo in any case.
+            // Only a new attempt is held back by too many open undos. A waiter that is already
+            // queued at the server needs an undo in any case.
             let is_new = acquisition.priority() == Priority::Normal;
             if !reservation.has_entered() || is_new && reservation.flow().has_too_many_undos() {
                 caller.handle_delay(&mut progress);
-                // Boxed, since it is rare, and waiters must be small.
+                // Boxed, since this wait is rare, and each waiter's future must stay small.
                 let room = await_room(&**protocol, request, &progress, &mut reservation, is_new);
                 if let Err(errors) = Box::pin(room).await {
                     break 'attempt without_attempt(caller, &mut progress, errors);
@@ -55,13 +56,15 @@ pub(in crate::engine) async fn until_settled<P: Acquiring>(
                 if is_new && caller.give_way() {
                     break 'attempt Decision::Retry(Retry::default());
                 }
-                // An overload that has begun meanwhile may make a last try needless.
+                // If the lock has become overloaded meanwhile, the try at the deadline may be
+                // needless.
                 if let Some(result) = caller.pass_gate(&mut progress).await {
                     return result;
                 }
             }
             let decision = acquisition.attempt(&mut progress).await;
-            // An urgent attempt may have needed no request.
+            // An urgent attempt may have sent no request, so it says nothing about the server's
+            // speed.
             if priority != Priority::Urgent && !progress.has_failed() {
                 reservation.record_answer(acquisition.sent());
             }
@@ -70,7 +73,7 @@ pub(in crate::engine) async fn until_settled<P: Acquiring>(
         let retry = match decision {
             Decision::Hold(fencing_token) => {
                 contact.record_answer();
-                // Boxed, since it is rare, and waiters must be small.
+                // Boxed, since the measurement is rare, and each waiter's future must stay small.
                 let is_usable = !distance::may_be_too_far(&**protocol, request)
                     || Box::pin(is_near(&**protocol, request, &progress, acquisition.sent()))
                         .await?;
@@ -85,7 +88,8 @@ pub(in crate::engine) async fn until_settled<P: Acquiring>(
             Decision::Retry(retry) => retry,
             Decision::GiveUp(held) => {
                 caller.handle_failure(&mut progress);
-                // Not for single tries, which are frequent, since this examines every lease.
+                // Single tries skip this check, since they are frequent and it examines every
+                // lease.
                 let is_own = request.wait != ONE_ATTEMPT && protocol.holds(&request.key);
                 let waited = clock::now().since(progress.began);
                 return Ok(Acquired::Held { held, waited, is_own });
@@ -122,15 +126,16 @@ pub(in crate::engine) async fn until_settled<P: Acquiring>(
             return result;
         }
         if retry.connects_first {
-            // Not past the deadline, since the probe may wait behind the late reply.
+            // End the probe by the deadline, since it may have to wait behind a late reply.
             let limit = progress.waiting.deadline().since(clock::now()).min(MAX_LIMIT);
             Box::pin(protocol.probe(&request.key, limit)).await;
         }
     }
 }
 
-/// Waits until the window lets the attempt in. An attempt that `is_new` may need an undo, so it also
-/// waits until the nodes have answered enough undos; if they do not, it fails without a request.
+/// Waits until flow control has room for the attempt. An attempt that `is_new` may need an undo, so
+/// it also waits until the nodes have answered enough undos; if they do not, it fails without a
+/// request.
 async fn await_room(
     protocol: &impl Acquiring,
     request: &AcquireRequest,
@@ -192,8 +197,8 @@ fn without_attempt(
     }
 }
 
-/// Whether a grant that was asked for at `sent` can be renewed in time. If not, another attempt may
-/// help; otherwise this returns an error.
+/// Returns whether the nodes are near enough to renew in time a grant that was requested at `sent`.
+/// Returns `false` if another attempt may help, and an error if the acquisition must fail.
 async fn is_near(
     protocol: &impl Acquiring,
     request: &AcquireRequest,

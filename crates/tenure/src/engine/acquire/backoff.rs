@@ -1,4 +1,4 @@
-//! A caller at a slow server waits for the backoff of its local queue.
+//! Delays a caller's first attempt while its local queue is backing off from a slow server.
 
 use std::time::Duration;
 
@@ -12,8 +12,9 @@ impl<P: Acquiring> Caller<'_, P> {
         self.protocol.backlog(&self.request.key)
     }
 
-    /// `None` unless the caller backs off. A patient one costs the server little, and must keep its
-    /// place in the order.
+    /// Returns when the backoff lets this caller make its first attempt, or `None` if it need not
+    /// back off. A patient caller (one that can wait long) never backs off: it costs the server
+    /// little, and must keep its position in the order of arrival.
     pub(super) fn next_start(&self) -> Option<Timestamp> {
         let (queue, member) = self.membership.get()?;
         let mut overload = queue.gate.overload();
@@ -34,7 +35,8 @@ impl<P: Acquiring> Caller<'_, P> {
         if timers.timeout_at(deadline, self.until_start()).await.is_some() {
             return true;
         }
-        // After a mere stall, one more answer lets the caller make its last try.
+        // If the server has only stalled briefly, its next answer ends the backoff, and the caller
+        // can still make its last try.
         let (queue, _) = self.join();
         let may_be_stall = !queue.gate.overload().is_server_slow(clock::now());
         may_be_stall
@@ -61,18 +63,20 @@ impl<P: Acquiring> Caller<'_, P> {
         }
     }
 
-    /// Callers that have sent nothing have cost the server nothing.
+    /// Records for the backoff that this caller has failed. A caller that has sent nothing is not
+    /// counted, since it has cost the server nothing.
     pub(super) fn record_failure(&self) {
         let (queue, member) = self.join();
         if member.has_started.get() {
             queue.gate.overload().record_failure(self.began(), random::jitter());
-            // Only a local queue that knows of a slow server is kept for the next call.
+            // Called for its side effect of recording a slow server, so that the local queue's
+            // state is kept for the next call.
             self.next_start();
         }
     }
 }
 
-/// A few round trips to a server nearby.
+/// The first interval at which a caller rechecks its backoff: a few round trips to a nearby server.
 const FIRST_STEP: Duration = Duration::from_millis(5);
 
 const MAX_STEP: Duration = Duration::from_millis(100);

@@ -40,7 +40,8 @@ pub(in crate::engine) async fn acquire<P: Acquiring>(
         return;
     }
     let caller = Caller::arrive(&*protocol, &mut request);
-    // The ends come first: when a crowd leaves, each caller admits another that must send nothing.
+    // Check for cancellation first. When many callers give up together, each one that leaves admits
+    // another, which must then send nothing.
     let result = tokio::select! {
         biased;
         () = caller.cancelled(&mut reply) => return,

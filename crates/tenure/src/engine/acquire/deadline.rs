@@ -1,4 +1,4 @@
-//! What a caller is told at its deadline, if it has no answer of its own.
+//! What a caller is told at its deadline, if no attempt of its own has given it a result.
 
 use std::{rc::Rc, time::Duration};
 
@@ -17,8 +17,8 @@ use crate::{
 };
 
 impl<P: Acquiring> Caller<'_, P> {
-    /// Answers a caller at its deadline, unless it should make the last try itself. The callers
-    /// outside share one last try.
+    /// Returns the result for a caller at its deadline, or `None` if it should make a last try
+    /// itself. Callers that the local queue has not admitted share the last try of an admitted one.
     pub(super) async fn answer_at(
         &self,
         deadline: Timestamp,
@@ -58,8 +58,9 @@ impl<P: Acquiring> Caller<'_, P> {
         Some(self.without_answer(error))
     }
 
-    /// What lets a caller report "busy" although it can get no answer: its local queue has seen the lock
-    /// held not long ago, and the server has not fallen silent since.
+    /// Returns the observation that lets a caller report "busy" without a reply of its own. There
+    /// is one if the local queue has recently seen the lock held, and the server has not fallen
+    /// silent since.
     pub(super) fn evidence(&self) -> Option<Rc<Observation>> {
         let (queue, _) = self.membership.get()?;
         let latest = queue.gate.latest().filter(|latest| latest.outcome.is_ok())?;
@@ -98,5 +99,6 @@ impl<P: Acquiring> Caller<'_, P> {
     }
 }
 
-/// With 250 ms, a tenth of a sale's calls would end as unavailable at a millisecond for each script.
+/// How long an observation of a held lock justifies reporting "busy". With 250 ms, a tenth of the
+/// calls in a flash sale would end as unavailable if each script takes a millisecond.
 const MAX_AGE: Duration = Duration::from_secs(2);

@@ -44,5 +44,6 @@ pub(super) async fn measure(
     Err(limits::too_far(protocol.name(), ttl, shortest))
 }
 
-/// A server that stalls, or a busy host, can make one or two measurements slow.
+/// How many round trips to measure at most. A stalled server or a busy host can make one or two
+/// slow.
 const MEASUREMENTS: u32 = 3;

@@ -5,7 +5,7 @@
 //! fill the memory. So a server with [`MAX_UNDOS`] open undos gets no new attempt.
 //!
 //! On a quorum, a release counts like an undo once a majority has confirmed it, since its caller
-//! goes on as well.
+//! then no longer waits for the other servers.
 
 mod window;
 
@@ -25,14 +25,16 @@ use crate::{
     node::Link,
 };
 
-/// A flow for each link of one node, so that a hung shard delays no attempt at another.
+/// The flow control for each server of one node. Each has its own, so that a hung shard delays no
+/// attempt at another.
 #[derive(Debug, Default)]
 pub(super) struct Flows(RefCell<Vec<LinkFlow>>);
 
 type LinkFlow = (Weak<dyn Link>, Rc<Flow>);
 
 impl Flows {
-    /// `node` is the name in errors.
+    /// Returns the flow control for `link`, and creates it on first use. `node` is the name in
+    /// errors.
     pub(super) fn of(&self, link: &Rc<dyn Link>, node: &Arc<str>) -> Rc<Flow> {
         let mut flows = self.0.borrow_mut();
         let is_its = |(of, _): &&LinkFlow| std::ptr::addr_eq(of.as_ptr(), Rc::as_ptr(link));
@@ -46,8 +48,8 @@ impl Flows {
     }
 }
 
-/// The flow to one server, or to all servers of a quorum. Those share a window, since an attempt is
-/// over once a majority has answered.
+/// The flow control for one server, or for all servers of a quorum. A quorum's servers share one
+/// window of attempts in flight, since an attempt is over once a majority has answered.
 #[derive(Debug)]
 pub(super) struct Flow {
     window: Window,
@@ -84,13 +86,14 @@ impl Flow {
         self.all_undos.one_ended().await;
     }
 
-    /// Whether too few servers would get a new attempt for it to succeed.
+    /// Whether so many servers have reached `MAX_UNDOS` that a new attempt could not succeed.
     pub(super) fn has_too_many_undos(&self) -> bool {
         let with_room = self.servers.iter().filter(|(_, undos)| undos.get() < MAX_UNDOS);
         with_room.count() < self.needed
     }
 
-    /// The error of a request that this server does not get, if it has too many open undos.
+    /// Returns the error to report instead of sending a request to `server`, if that server has too
+    /// many open undos.
     pub(super) fn refusal(&self, server: NodeId) -> Option<NodeError> {
         let (name, _) = self.servers.get(server.0).filter(|(_, it)| it.get() >= MAX_UNDOS)?;
         let why = format!("it has yet to answer the undos of {MAX_UNDOS} earlier attempts");
@@ -102,8 +105,9 @@ impl Flow {
     }
 }
 
-/// The server in the flow of a single link.
+/// The id of the server in a `Flow` that has only one.
 pub(super) const ONLY_SERVER: NodeId = NodeId(0);
 
-/// About 3 MB. A server that works answers so many within 20 ms.
+/// The number of unanswered undos at which a server gets no new attempts. They take about 3 MB, and
+/// a healthy server answers that many within 20 ms.
 const MAX_UNDOS: usize = 1_024;

@@ -26,23 +26,26 @@ use crate::clock::{self, Timers};
 #[derive(Debug)]
 pub(super) struct Window {
     in_flight: Cell<usize>,
-    /// Requests of earlier epochs do not count as in flight.
+    /// Incremented to write off the requests in flight when they are stuck. Requests of earlier
+    /// epochs no longer count as in flight.
     epoch: Cell<u32>,
     limit: Cell<usize>,
-    /// The shortest time to an answer since a request was alone. Unlike a link's minimum RTT, it
-    /// includes the backlog of other clients, which no smaller window would shorten.
+    /// The baseline latency: the shortest time to an answer since a request was last alone in
+    /// flight. Unlike a link's minimum RTT, it includes the backlog of other clients, which no
+    /// smaller window would shorten.
     fastest: Cell<Duration>,
     last_answer: Cell<Timestamp>,
     last_prompt_answer: Cell<Timestamp>,
-    /// The first one enters when there is room, and wakes the next.
+    /// The requests that wait for room, in order. The first enters when there is room, and wakes
+    /// the next.
     waiting: RefCell<BTreeMap<OrderKey, Option<Waker>>>,
     next_number: Cell<u64>,
 }
 
-/// Which requests enter first.
+/// The order in which waiting requests enter the window.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::engine) enum Priority {
-    /// The lock would stay unused meanwhile, so the request enters even a full window.
+    /// The request enters even a full window, since the lock would otherwise stay unused.
     Urgent,
     /// The request concerns an entry in the server's queue, which may get the lock at any time.
     Queued,
@@ -51,7 +54,8 @@ pub(in crate::engine) enum Priority {
 
 type OrderKey = (Priority, u64);
 
-/// Room for one request, or a place among those that wait for room, until it is dropped.
+/// Room in the window for one request, or a position in the queue for such room. Dropping the
+/// reservation gives up either.
 #[derive(Debug)]
 pub(in crate::engine) struct Reservation {
     flow: Rc<Flow>,
@@ -80,7 +84,7 @@ impl Window {
         self.in_flight.get() < self.limit.get()
     }
 
-    /// Waits until this place is the first, and the condition holds.
+    /// Waits until the request at `order_key` is the first in the queue, and `condition` holds.
     fn until_first(
         &self,
         order_key: OrderKey,
@@ -104,7 +108,7 @@ impl Window {
 }
 
 impl Flow {
-    /// Enters the window, or takes a place before it.
+    /// Reserves room in the window for one request, or queues the request if it must wait for room.
     pub(in crate::engine) fn reserve(self: Rc<Self>, priority: Priority) -> Reservation {
         let window = &self.window;
         let mut waits_at = None;
@@ -133,7 +137,8 @@ impl Reservation {
         self.waits_at.is_none()
     }
 
-    /// Waits until the request may be sent. Dropping the future keeps the place.
+    /// Waits until the request may be sent. Dropping the future keeps the request's position in the
+    /// queue.
     ///
     /// The requests in flight may be stuck elsewhere than in the server's queue, for example at a
     /// slot that is being migrated. If they are late, the first waiting request is sent as a probe.
@@ -162,7 +167,9 @@ impl Reservation {
         self.flow.window.last_answer.get()
     }
 
-    /// Moves the limit toward the depth at which this answer would just have been prompt.
+    /// Records the answer to a request sent at `sent`, and adapts the window's limit. The limit
+    /// moves toward the number of requests in flight at which this answer would just have been
+    /// prompt.
     pub(in crate::engine) fn record_answer(&self, sent: Timestamp) {
         let window = &self.flow.window;
         let now = clock::now();
@@ -170,7 +177,8 @@ impl Reservation {
         if self.epoch != window.epoch.get() {
             return;
         }
-        // The probe has overtaken the others, so the server is not working on them.
+        // This request was sent as a probe and has overtaken the others, so the server is not
+        // working on them.
         if self.is_probe && previous_answer <= sent {
             window.epoch.update(|epoch| epoch + 1);
             window.in_flight.set(0);
@@ -215,20 +223,25 @@ impl Drop for Reservation {
     }
 }
 
-/// A server answers so many within a millisecond.
+/// The window's initial limit. A server answers that many requests within a millisecond.
 const FIRST_LIMIT: usize = 16;
 
-/// Keeps a server busy, and is little even if it takes milliseconds for each.
+/// The window's smallest limit. It keeps a server busy, and causes little queueing even if each
+/// request takes milliseconds.
 const MIN_LIMIT: usize = 4;
 
-/// Enough to keep a server busy that is 40 ms away, at 50 000 requests a second.
+/// The window's largest limit: enough to keep a server busy that is 40 ms away, at 50 000 requests
+/// a second.
 const MAX_LIMIT: usize = 2_048;
 
-/// In one round trip. The attempts of a set of keys grow by the same factor.
+/// The largest factor by which the limit grows in one round trip. The attempts of a set of keys
+/// grow by the same factor.
 const MAX_GROWTH: usize = 8;
 
-/// Less than half of the shortest time limit of a renewal.
+/// The queueing delay that is tolerated in addition to one round trip. It is less than half of the
+/// shortest time limit of a renewal.
 const MAX_QUEUEING: Duration = Duration::from_millis(20);
 
-/// If answers stay slow for this long, even at the smallest limit, our queue is not the cause.
+/// How long answers must stay slow, even at the smallest limit, before their latency becomes the
+/// new baseline. By then this client's own requests cannot be the cause.
 const ROUTE_CHANGE: Duration = Duration::from_millis(500);

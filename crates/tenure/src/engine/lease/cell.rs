@@ -38,53 +38,59 @@ pub(crate) struct LeaseCell {
     key: LockKey,
     token: Token,
     fencing_token: FencingToken,
-    /// The slots of a share.
+    /// The slots of a share, one for each permit. Empty for an exclusive lease.
     slots: Box<[u32]>,
     ttl: Ttl,
     status: Arc<EngineStatus>,
     /// The end of validity, in nanoseconds of the lease clock; [`RAN_OUT`] once the expiry was
     /// reported.
     deadline: AtomicU64,
-    /// The end of the maximum hold, on the same clock.
+    /// The end of the maximum hold, in nanoseconds of the lease clock.
     hold_until: AtomicU64,
     /// The setting `max_hold` that ends this lease, in nanoseconds; zero without one. Only the
     /// message of a loss uses it.
     max_hold: AtomicU64,
-    /// See [`tenure_core::LeaseState::excuse`].
+    /// The latest time at which a pause of this process may begin and still be blamed for an
+    /// expiry. See [`tenure_core::LeaseState::excuse`].
     excuse: AtomicU64,
-    /// The length of the pause that caused the last reported expiry; zero if none did.
+    /// The length of the pause of this process that caused the last reported expiry, in
+    /// nanoseconds; zero if no pause did.
     paused: AtomicU64,
     /// How often an expiry was reported.
     ran_out: AtomicU64,
-    /// Whether the work under the lease was cancelled, which makes the hold a timeout.
+    /// Whether the work under the lease was cancelled. The overload detection then counts the hold
+    /// as a timeout.
     is_work_cancelled: AtomicBool,
-    /// With which its caller has won the lock, if that caller had to wait.
+    /// The rank in the order of waiters with which the caller won the lock. Unset if the caller did
+    /// not have to wait.
     rank: OnceLock<Rank>,
     /// Until when a release leaves the lock held, in nanoseconds of the lease clock; zero without a
     /// minimum hold. The handle sets it when the work begins, so a lease that is dropped on its way
     /// there is free at once.
     min_hold_end: AtomicU64,
-    /// Also learns of a loss, if the lease is one of a set.
+    /// The group to which losses are also reported, if the lease belongs to a set of keys.
     group: Mutex<Option<Arc<LeaseGroup>>>,
     lost: OnceLock<FinalLoss>,
     changed: Notify,
     /// When the first failing renewal was sent, and the failure of the last one. `None` once a
     /// renewal succeeds. Boxed, since most leases never need it.
     failing: Mutex<Option<Box<(Timestamp, RenewalFailure)>>>,
-    /// Boxed, since many holders never commit.
+    /// The state that orders this lease's commits. Boxed, since many holders never commit.
     commits: OnceLock<Box<CommitOrder>>,
 }
 
 /// Keeps a late commit of one grant from overwriting a later one.
 #[derive(Debug, Default)]
 pub(crate) struct CommitOrder {
-    /// Held by the commit that is running. It guards no value, and guards must stay `UnwindSafe`.
+    /// The mutex that the running commit holds, so that commits run one at a time. It protects no
+    /// value, and lock guards must stay `UnwindSafe`.
     pub(crate) turn: AssertUnwindSafe<tokio::sync::Mutex<()>>,
-    /// The outcome of a commit is unknown, so a server may still apply it.
+    /// Whether the outcome of a commit is unknown, so that a server may still apply it.
     pub(crate) is_in_doubt: AtomicBool,
 }
 
-/// Why a lease has ended. A held lease has no room for a reason, and a release allocates none.
+/// Why a lease has ended. Other reasons than a release are boxed, so that a held lease stays small
+/// and a release allocates nothing.
 #[derive(Debug)]
 enum FinalLoss {
     Released,
@@ -92,7 +98,7 @@ enum FinalLoss {
 }
 
 impl LeaseCell {
-    /// Creates the state of a lease whose deadline will be set.
+    /// Creates the state of a lease. It counts as expired until `set_deadline` is called.
     pub(in crate::engine) fn new(
         key: LockKey,
         token: Token,
@@ -214,7 +220,7 @@ impl LeaseCell {
         Some(self.key_valid_for()?.min(hold_until.since(clock::now())))
     }
 
-    /// The same for its key, which outlasts the maximum hold.
+    /// Like `valid_for`, but ignores the end of the maximum hold, which the key outlasts.
     pub(crate) fn key_valid_for(&self) -> Option<Duration> {
         self.loss().is_none().then(|| self.left()).filter(|left| !left.is_zero())
     }
@@ -259,7 +265,8 @@ impl LeaseCell {
         self.deadline().since(clock::now())
     }
 
-    /// The end of validity. It says nothing about other losses.
+    /// Returns the time at which the lease's validity ends. The lease may be lost earlier for
+    /// another reason.
     pub(crate) fn deadline(&self) -> Timestamp {
         Timestamp::from_nanos(self.deadline.load(Ordering::Acquire))
     }
@@ -281,7 +288,7 @@ impl LeaseCell {
     /// Reports this lease's losses to a group, too.
     pub(crate) fn join(&self, group: &Arc<LeaseGroup>) {
         *self.group() = Some(Arc::clone(group));
-        // An earlier loss has not been reported there.
+        // The group has not heard of an earlier loss, so a past deadline makes it check its leases.
         let is_lost = self.loss().is_some();
         group.add(if is_lost { Timestamp::default() } else { self.deadline() });
     }
@@ -366,7 +373,7 @@ impl LeaseCell {
         }
     }
 
-    /// Counts a release of this lease from now on.
+    /// Counts a release of this lease as unanswered, until the returned value is dropped.
     pub(crate) fn open_release(&self) -> OpenRelease {
         self.status.open_release()
     }

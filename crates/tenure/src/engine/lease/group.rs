@@ -24,7 +24,8 @@ pub(crate) struct LeaseGroup {
 
 #[derive(Debug, Default)]
 struct State {
-    /// From then on, the leases must be visited again.
+    /// The time until which all leases are known to be held. From then on, each must be checked
+    /// again.
     held_until: Timestamp,
     reports: u64,
     last_report: Option<Loss>,
@@ -81,7 +82,7 @@ impl LeaseGroup {
         .await
     }
 
-    /// The last report, if there are more than this many.
+    /// Returns the last reported loss, if the number of reports has grown beyond `reports`.
     fn report_after(&self, reports: u64) -> Option<Loss> {
         let state = self.state();
         if state.reports > reports { state.last_report.clone() } else { None }

@@ -1,4 +1,4 @@
-//! How fast batches of renewals follow each other.
+//! Limits how fast batches of renewals follow each other.
 
 use std::{rc::Rc, time::Duration};
 
@@ -7,7 +7,7 @@ use crate::{
     engine::count::{Counted, OpenCount},
 };
 
-/// The batches of renewals that are not answered yet.
+/// Counts the batches of renewals that are not answered yet, to pace further ones.
 #[derive(Debug, Default)]
 pub(in crate::engine) struct RenewalPace(OpenCount);
 
@@ -17,8 +17,8 @@ impl RenewalPace {
         self.0.begin()
     }
 
-    /// Lets other requests be queued between the batches, and bounds the memory of thousands of
-    /// renewals. A hung node must not delay the other batches, so this waits only briefly.
+    /// Pauses between two batches, which lets other requests be queued and bounds the memory of
+    /// thousands of renewals. A hung node must not delay the other batches, so the pause is brief.
     pub(in crate::engine) async fn pause(&self, timers: &Rc<Timers>) {
         tokio::task::yield_now().await;
         if self.0.get() >= MAX_OPEN_BATCHES {
@@ -27,10 +27,10 @@ impl RenewalPace {
     }
 }
 
-/// One such script blocks a server for about 0.4 ms.
+/// The most renewals in one script. A full batch blocks a server for about 0.4 ms.
 pub(in crate::engine) const MAX_IN_A_BATCH: usize = 128;
 
 const MAX_OPEN_BATCHES: usize = 16;
 
-/// A server answers a batch in about this time.
+/// The longest pause between two batches. A server answers a batch in about this time.
 const MAX_PAUSE: Duration = Duration::from_millis(1);

@@ -33,8 +33,9 @@ use crate::{
 pub(in crate::engine) struct Leases<D: LeaseDetails> {
     status: Arc<EngineStatus>,
     next_id: Cell<u64>,
-    /// Boxed, since up to half of a hash table is empty. The hasher has no random key, so that a
-    /// simulation ends all leases in the same order each time. Callers cannot choose identifiers.
+    /// The leases by id. Boxed, since up to half of a hash table is empty. The hasher has no random
+    /// key, so that a simulation ends all leases in the same order each time. Callers cannot choose
+    /// identifiers.
     entries: RefCell<HashMap<LeaseId, Box<LeaseEntry<D>>, FixedState>>,
     /// When to check which lease, earliest first.
     due: DueTimes<LeaseId>,
@@ -42,7 +43,7 @@ pub(in crate::engine) struct Leases<D: LeaseDetails> {
 
 /// What a protocol knows about a lease at its nodes.
 pub(in crate::engine) trait LeaseDetails {
-    /// The lease has ended, or expired.
+    /// Called when the lease is lost, which includes an expiry.
     fn handle_loss(&mut self) {}
 }
 
@@ -54,9 +55,10 @@ pub(in crate::engine) struct Grant {
     pub(in crate::engine) lease: LeaseState,
     pub(in crate::engine) token: Token,
     pub(in crate::engine) fencing_token: FencingToken,
-    /// The slots of a share.
+    /// The slots of a share, one for each permit. Empty for an exclusive lease.
     pub(in crate::engine) slots: Box<[u32]>,
-    /// The holder relies on the notification of a hand-over.
+    /// Whether the grant is known only from the notification of a hand-over, and no request has
+    /// confirmed it.
     pub(in crate::engine) is_unconfirmed: bool,
 }
 
@@ -82,7 +84,7 @@ pub(in crate::engine) struct LeaseEntry<D: LeaseDetails> {
     pub(in crate::engine) class: Class,
     pub(in crate::engine) policy: Policy,
     pub(in crate::engine) details: D,
-    /// Boxed, since most leases have not waited.
+    /// The wait that led to this lease, if there was one. Boxed, since most leases have none.
     pub(in crate::engine) wait: Option<Box<ServedWait>>,
     /// The longest TTL that the nodes were asked for. Without an answer, they may have set it.
     requested_ttl: Ttl,
@@ -97,7 +99,8 @@ impl<D: LeaseDetails> LeaseEntry<D> {
         self.lease.lost().is_some() || clock::now() >= self.lease.deadline()
     }
 
-    /// Tells the holder's local queue whether the work had enough time. Returns the report for a server.
+    /// If the holder had waited and its work was cancelled, records that as a timeout in its local
+    /// queue. Returns the report of timeouts that the release should carry to the server, if any.
     pub(in crate::engine) fn record_end_of_hold(&self) -> Option<Timeouts> {
         let ServedWait { queue, waited, had_long_limit } = self.wait.as_deref()?;
         if !self.cell.is_work_cancelled() {
@@ -152,7 +155,8 @@ impl<D: LeaseDetails> Leases<D> {
         cell.set_hold_until(lease.hold_until());
         cell.set_deadline(lease.deadline(), lease.excuse());
         let due = lease.poll_timeout();
-        // A hand-over gives the fence key the retention of the client that has released the lock.
+        // After a hand-over, the fence key has the retention of the client that released the lock,
+        // so the first renewal must set this client's.
         let fence_key_kept =
             if is_unconfirmed { Duration::ZERO } else { renew_fence_key_every(*policy) };
         let entry = LeaseEntry {
@@ -198,7 +202,8 @@ impl<D: LeaseDetails> Leases<D> {
         match entry.lease.lost() {
             Some(_) if was_lost => {}
             Some(reason) => {
-                // A log handler finds the guard invalid, and a woken holder finds the log written.
+                // The order matters: a log handler must find the guard invalid, and a woken holder
+                // must find the log written.
                 entry.cell.record_loss(reason.clone());
                 event::lost(entry.cell.key(), &entry.class, reason);
                 entry.cell.announce_loss();
@@ -256,12 +261,14 @@ impl<D: LeaseDetails> Leases<D> {
         meant.map(|(id, _)| *id).collect()
     }
 
-    /// Makes the next renewal of a lease due now, since its lock has come to another server.
+    /// Makes the next renewal of a lease due now. Used when its lock has moved to another server,
+    /// or its node has reconnected.
     pub(in crate::engine) fn renew_at_once(&self, id: LeaseId) {
         self.update(id, |entry| entry.lease.handle_move(clock::now()));
     }
 
-    /// Ends a lease at this time at the latest, as its maximum hold does.
+    /// Shortens a lease's maximum hold so that it ends by `end`. `max_hold` is the setting that the
+    /// message of the loss then names.
     pub(in crate::engine) fn limit_hold(
         &self,
         id: LeaseId,
@@ -276,12 +283,13 @@ impl<D: LeaseDetails> Leases<D> {
         });
     }
 
-    /// Lets the maximum hold of a lease end at this time, be it earlier or later.
+    /// Moves the end of a lease's maximum hold to `end`, which may be earlier or later.
     pub(in crate::engine) fn move_hold_end(&self, id: LeaseId, end: Timestamp) {
         self.update(id, |entry| entry.lease.move_hold_end(end));
     }
 
-    /// Reads or changes what is known about a lease, except its state. `None` if it was released.
+    /// Calls `visit` with a lease's entry. `visit` must not change the `LeaseState`, since nothing
+    /// is published to the holder. Returns `None` if the lease was released.
     pub(in crate::engine) fn with<T>(
         &self,
         id: LeaseId,
@@ -322,7 +330,8 @@ impl<D: LeaseDetails> Leases<D> {
     /// Why the lease is permanently lost; `None` if it is held, or only expired.
     pub(super) fn final_loss(&self, id: LeaseId) -> Option<LossReason> {
         let now = clock::now();
-        // This reports an expiry before a proof can restore the lease.
+        // Check the time first, so that an expiry is reported before a revalidation can restore the
+        // lease.
         let over = self.update(id, |entry| {
             entry.lease.handle_time(now);
             entry.lease.final_loss(now)
@@ -361,7 +370,8 @@ impl<D: LeaseDetails> Leases<D> {
         let now = clock::now();
         let is_ours = matches!(verdict, Verdict::Ours);
         if is_ours && purpose == Purpose::Proof {
-            // This reports an expiry before the proof can restore the lease.
+            // Check the time first, so that an expiry is reported before the revalidation restores
+            // the lease.
             self.update(id, |entry| entry.lease.handle_time(now));
         }
         self.update(id, |LeaseEntry { lease, cell, policy, fence_key_due, .. }| {
@@ -391,8 +401,8 @@ impl<D: LeaseDetails> Leases<D> {
     }
 }
 
-/// A renewal joins a batch if it is due within 1/36 of the validity, which is a twelfth of the
-/// renewal interval. So batching adds at most 9 % more renewals.
+/// The fraction of the validity by which a renewal may be sent early to join a batch: 1/36, which
+/// is a twelfth of the renewal interval. So batching adds at most 9 % more renewals.
 const GO_ALONG: u32 = 36;
 
 /// How often a renewal also raises the TTL of the fence key. So that key always outlives the lock
@@ -401,5 +411,5 @@ fn renew_fence_key_every(policy: Policy) -> Duration {
     policy.retention.get() / 10
 }
 
-/// No renewal joins a batch earlier than this.
+/// The longest time by which a renewal is sent early to join a batch.
 const MAX_AHEAD: Duration = Duration::from_millis(100);

@@ -1,6 +1,9 @@
-//! The successor watch of a local queue. Under overload, the caller that is told to watch a
-//! hand-over leaves before that ends. If nobody named the suspect, each entry of a stopped
-//! client would cost a grant.
+//! Keeps a successor watch going for a whole local queue.
+//!
+//! After a hand-over, the server tells another waiter to watch whether the grant expires unused.
+//! That waiter then names the connection that got the grant as the *suspect*. Under overload, the
+//! waiter leaves before the grant ends. If nobody named the suspect, each queue entry of a stopped
+//! client would waste a grant.
 
 use std::{
     cell::{Cell, RefCell},
@@ -15,9 +18,9 @@ use crate::clock::{self, Timers};
 
 #[derive(Debug, Default)]
 pub(in crate::engine) struct Suspect {
-    /// The connection whose grant one of the callers watches, and when that has ended.
+    /// The connection that got the watched grant, and the time by which that grant has expired.
     watched: RefCell<Option<(Channel, Timestamp)>>,
-    /// A task waits for that time.
+    /// Whether a `stand_in` task is waiting for the watched grant to expire.
     has_stand_in: Cell<bool>,
 }
 
@@ -30,25 +33,27 @@ impl Suspect {
         self.watched.replace(Some((granted.clone(), due)));
     }
 
-    /// The lock has moved on.
+    /// Ends the watch, since the lock has moved on to another holder.
     pub(in crate::engine) fn forget(&self) {
         self.watched.take();
     }
 
-    /// The suspect for the first attempt after its grant has ended. Much later, the lock may be free
-    /// for another reason.
+    /// Takes the suspect, for the first attempt after the watched grant has expired. Returns `None`
+    /// before that, and also much later, when the lock may be free for another reason.
     pub(in crate::engine) fn take(&self) -> Option<Channel> {
         let (suspect, due) = self.watched.borrow_mut().take_if(|(_, due)| *due <= clock::now())?;
         (clock::now().since(due) < RECENT).then_some(suspect)
     }
 
-    /// Whether a caller that leaves must start [`Suspect::stand_in`].
+    /// Returns whether a caller that leaves must start [`Suspect::stand_in`]: a grant is being
+    /// watched, and no such task runs yet. If so, marks the task as started.
     pub(in crate::engine) fn claim_stand_in(&self) -> bool {
         self.due().is_some() && !self.has_stand_in.replace(true)
     }
 
-    /// Waits in place of a caller that has left. Returns whether the grant has ended, so that another
-    /// caller should ask now. A request of any other client would hand the lock to the suspect again.
+    /// Waits for the watched grant to expire, on behalf of a caller that has left. Returns whether
+    /// the watch is still on, so that another caller should ask now. A request of any other client
+    /// would hand the lock to the suspect again.
     pub(in crate::engine) async fn stand_in(&self, timers: &Rc<Timers>) -> bool {
         while let Some(due) = self.due().filter(|due| *due > clock::now()) {
             timers.sleep_until(due).await;
@@ -62,5 +67,5 @@ impl Suspect {
     }
 }
 
-/// A server counts TTLs in whole milliseconds.
+/// The margin added to a grant's TTL, since a server counts TTLs in whole milliseconds.
 const AFTER_GRANT: Duration = Duration::from_millis(2);

@@ -14,18 +14,21 @@ use tenure_core::Timestamp;
 use super::{Overload, WaitLimit};
 use crate::node::Backlog;
 
-/// The part of [`Overload`] that concerns the server's speed.
+/// The backoff from a slow server: the part of [`Overload`] that spaces out new acquisitions.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Backoff {
-    /// An acquisition has asked the server in vain, and none has got the lock since.
+    /// Whether an acquisition has sent attempts and ended without the lock, and none has got the
+    /// lock since.
     has_failed: bool,
-    /// The last delay that has lasted and was too long for its caller. It counts until `slow_until`.
+    /// The server's last delay that was both lasting and too long for a caller's timeout. It counts
+    /// until `slow_until`.
     slow_delay: Duration,
     pub(super) slow_until: Timestamp,
-    /// Doubles with each start, so that one timeout costs a mildly slow server's client little.
+    /// The mean time between the starts of two acquisitions. It doubles with each start, so that a
+    /// single timeout at a mildly slow server costs little.
     interval: Duration,
     last_start: Timestamp,
-    /// In percent of the interval, so that clients do not return together.
+    /// A random factor for the interval, in percent, so that clients do not all return together.
     jitter: u32,
 }
 
@@ -37,24 +40,27 @@ impl Backoff {
 }
 
 impl Overload {
-    /// Whether [`Overload::next_start`] depends on the backlog at all.
+    /// Whether a backoff is possible at all. If not, [`Overload::next_start`] returns `None` for
+    /// any backlog.
     pub(in crate::engine) const fn may_back_off(&self) -> bool {
         self.backoff.has_failed
     }
 
-    /// Whether the delay has lasted, so that it is no single stall.
+    /// Whether the server has recently shown a lasting delay, and not just a single stall.
     pub(in crate::engine) fn is_server_slow(&self, now: Timestamp) -> bool {
         now < self.backoff.slow_until
     }
 
-    /// An acquisition that began at `began` has asked the server, and has ended without the lock.
+    /// Records that an acquisition that began at `began` has sent attempts, and ended without the
+    /// lock.
     pub(in crate::engine) fn record_failure(&mut self, began: Timestamp, random: u64) {
         self.backoff.has_failed = true;
         self.backoff.last_start = self.backoff.last_start.max(began);
         self.backoff.jitter = 50 + u32::try_from(random % 100).unwrap_or_default();
     }
 
-    /// A caller with this limit makes its first attempt.
+    /// Records that a caller with this wait limit makes its first attempt. During a backoff, this
+    /// doubles the interval.
     pub(in crate::engine) fn record_start(
         &mut self,
         now: Timestamp,
@@ -78,13 +84,15 @@ impl Overload {
         Some(self.backoff.last_start + interval * self.backoff.jitter / 100)
     }
 
-    /// Learns from the backlog, and returns the mean time between two starts.
+    /// Updates the state from the server's backlog, and returns the mean time between the starts of
+    /// two acquisitions. Returns `None` if a caller with this wait limit need not back off.
     fn interval(&mut self, now: Timestamp, backlog: Backlog, limit: WaitLimit) -> Option<Duration> {
         let timeout = match limit {
             WaitLimit::Short(timeout) => timeout,
             WaitLimit::Long | WaitLimit::Sure => self.timeout_wait,
         };
-        // The round trips of a hand-over would take most of the wait.
+        // A delay is harmful if the round trips of a hand-over would take most of the caller's
+        // wait.
         let is_harmful = |delay| delay > Backlog::LONG_DELAY.max(timeout / 4);
         let Backlog { delay, is_lasting, is_steady, free_at, .. } = backlog;
         let backoff = &mut self.backoff;
@@ -99,13 +107,15 @@ impl Overload {
             backoff.interval = Duration::ZERO;
             return None;
         }
-        // A single stall leaves no memory, so the backoff ends with it.
+        // Remember only a lasting delay, so that the backoff after a single stall ends with the
+        // stall.
         if is_harmful(delay) && (is_slow || is_lasting) {
             backoff.slow_delay = delay;
             backoff.slow_until = now + MEMORY;
         }
         let is_concerned = is_harmful(delay) || is_slow && is_harmful(backoff.slow_delay);
-        // Attempts that come too late even for a free lock would keep a saturated server so.
+        // A free lock ends the backoff only if an attempt can be answered in time. Attempts that
+        // come too late would just keep the server saturated.
         let can_succeed = free_at.is_some_and(|at| at > backoff.last_start) && delay < timeout;
         if !is_concerned || can_succeed || delay < MIN_DELAY {
             return None;
@@ -115,16 +125,19 @@ impl Overload {
     }
 }
 
-/// The backoff shortens the delay, and must not end at once because of that.
+/// How long a server counts as slow after a harmful delay. The backoff itself shortens the delay,
+/// and must not end at once because of that.
 const MEMORY: Duration = Duration::from_secs(15);
 
-/// A server with a shorter delay has recovered.
+/// The delay below which a server counts as recovered.
 const MIN_DELAY: Duration = Duration::from_millis(2);
 
 const MIN_FACTOR: u32 = 8;
 
-/// With half of it, 500 clients make a quarter fewer holds.
+/// The longest interval, as a multiple of the server's delay. With half this value, 500 clients get
+/// the lock a quarter less often.
 const MAX_FACTOR: u32 = 128;
 
-/// With half of it, 500 clients swamp a server that takes 20 ms for a script.
+/// The longest interval, whatever the delay. With half this value, 500 clients swamp a server that
+/// takes 20 ms for a script.
 const MAX_INTERVAL: Duration = Duration::from_secs(60);

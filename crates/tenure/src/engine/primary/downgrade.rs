@@ -22,7 +22,8 @@ use crate::{
     platform::random,
 };
 
-/// A hold between its two leases. Dropping it undoes the hold, unless the reader has it.
+/// A downgrade in progress: the writer's lease has ended, and the reader's has not begun. Dropping
+/// it releases the lock, unless the reader has got its lease.
 struct Downgrade {
     primary: Rc<PrimaryProtocol>,
     request: Box<AcquireRequest>,
@@ -30,7 +31,7 @@ struct Downgrade {
     deadline: Timestamp,
     /// The end of the writer's maximum hold, which binds the reader too.
     max_hold_end: Timestamp,
-    /// The writer's setting, from which that end follows.
+    /// The writer's `max_hold` setting, from which `max_hold_end` follows.
     max_hold: Option<Duration>,
     /// When the writer's key has expired at the latest.
     expiry: Timestamp,
@@ -50,7 +51,8 @@ impl PrimaryProtocol {
             Ok(token) => token,
             Err(error) => return drop(reply.send(Err(error))),
         };
-        // The writer's renewals must end first: they would take the group for another holder.
+        // Stop the writer's renewals first, since they would mistake the group of readers for
+        // another holder.
         let Some(entry) = self.leases.remove(writer.disarm()) else { return };
         let undo = ops::Release::new(request.key.clone(), token, request.policy).with_tombstone();
         let downgrade = Downgrade {
@@ -81,7 +83,7 @@ impl Downgrade {
             self.undo = None;
             self.primary.leases.limit_hold(reader.id(), self.max_hold_end, self.max_hold);
         }
-        // The undo is counted before the caller can end its process.
+        // Drop first, so that any undo is counted before the caller can end its process.
         drop(self);
         if let Err(unwanted) = reply.send(result) {
             discard(&primary, unwanted);
@@ -103,7 +105,8 @@ impl Downgrade {
             let longest = (self.deadline.since(now) / 2).max(MIN_PAUSE);
             let pause = backoff.next_delay(random::jitter()).min(longest);
             self.primary.context.timers.sleep_until((now + pause).min(self.deadline)).await;
-            // By then the key may have ended, and a late request may have set it again.
+            // Past the deadline, the key may have expired, and a late request may have set it
+            // again.
             if clock::now() >= self.deadline {
                 return result;
             }
@@ -120,5 +123,6 @@ impl Drop for Downgrade {
     }
 }
 
-/// As often as a waiter polls.
+/// The longest pause between two requests for a downgrade, which equals a waiter's polling
+/// interval.
 const MAX_PAUSE: Duration = Duration::from_millis(250);

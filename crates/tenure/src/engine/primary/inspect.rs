@@ -80,14 +80,16 @@ impl Inspecting for PrimaryProtocol {
         })
     }
 
-    /// A primary needs no marker. But an operator may prepare a server that will join a quorum.
+    /// Opens the server's marker. A single primary needs none, but an operator may prepare a server
+    /// that will join a quorum.
     fn open_markers(&self, max_ttl: Ttl, marker_use: MarkerUse) -> Answering<Vec<NodeReport>> {
         quorum::prepare_voter(&self.node, &self.address, max_ttl, marker_use)
     }
 }
 
 impl PrimaryProtocol {
-    /// The shortest TTL, unless the lock must last until its renewal for the replicas.
+    /// Returns the TTL for a trial acquisition: the shortest possible, unless the lock must last
+    /// until the renewal that replicas acknowledge.
     fn trial_ttl(&self) -> Ttl {
         if self.node.needs_acknowledgement() {
             return Ttl::new(MAX_LIMIT).unwrap_or(Ttl::MIN_TTL);

@@ -9,13 +9,15 @@ use crate::{
 
 #[derive(Debug)]
 pub(super) struct PrimaryLease {
-    /// What may remain of the lease's wait on the node.
+    /// What the wait for this lease may have left at the node: queue entries, or requests that may
+    /// still arrive.
     cleanup: PendingCleanup,
-    /// The lease was resumed, so requests of its earlier client may still arrive.
+    /// Whether the lease was resumed, so that requests of its earlier client may still arrive.
     is_resumed: bool,
-    /// The node has once said that it does not have the key.
+    /// Whether the node has ever answered that it does not have the lease's key.
     was_denied: bool,
-    /// Watches the lease's key for as long as it exists.
+    /// The watch through which the server reports changes of the lease's key. Dropping it ends the
+    /// watch.
     pub(super) watch: Option<Rc<Watch>>,
     _in_use: InUse,
 }
@@ -31,8 +33,8 @@ impl PrimaryLease {
         Self { cleanup, is_resumed, was_denied: false, watch: None, _in_use: in_use }
     }
 
-    /// Judges the node's answer to a renewal. A key with our token proves nothing if it may have
-    /// been away, since another client may have held the lock in between.
+    /// Judges the node's answer to a renewal. A key with this lease's token counts as gone if it
+    /// may have been absent for a time, since another client may have held the lock in between.
     ///
     /// After an expiry, the key may have ended unnoticed, and a request that was still on its way
     /// may have created it again.
@@ -50,7 +52,8 @@ impl PrimaryLease {
         self.cleanup.ambiguous
     }
 
-    /// What a release must remove or guard against.
+    /// Returns what the release must clean up: queue entries to remove, and whether late requests
+    /// call for a tombstone.
     pub(super) fn cleanup_at_release(&self) -> PendingCleanup {
         let mut cleanup = self.cleanup.clone();
         cleanup.ambiguous |= self.is_resumed;

@@ -43,8 +43,8 @@ pub(super) struct PrimaryProtocol {
     to_watch: ToWatch,
     poller: Rc<QueuePoller>,
     recent: RecentReleases,
-    /// How often locks have come to another server. A request during which this changes may have
-    /// gone to the old one.
+    /// How often locks have moved to another server, as in a failover. A request during which this
+    /// count changes may have gone to the old server.
     moves: Cell<u64>,
 }
 

@@ -41,7 +41,8 @@ use crate::{
     runtime::task,
 };
 
-/// This client's waiters that are parked in a queue.
+/// Polls on behalf of this client's *parked* waiters: those that sleep while they are in a server's
+/// queue.
 #[derive(Debug)]
 pub(super) struct QueuePoller {
     node: Rc<dyn Node>,
@@ -50,26 +51,29 @@ pub(super) struct QueuePoller {
     acquiring: Rc<OpenCount>,
     local_queues: Rc<LocalQueues>,
     parked: RefCell<HashMap<u64, Parked>>,
-    /// The parked waiters of each lock. The first polls soon after each lease that it has read,
-    /// wherever it is in the queue, so the others can poll rarely.
+    /// The ids of the parked waiters of each lock. A lock's first waiter polls soon after each
+    /// lease that it has seen should end, whatever its position in the queue, so the others can
+    /// poll rarely.
     by_lock: RefCell<BTreeSet<(LockKey, u64)>>,
     /// When to poll for which waiter, earliest first. Waiters with a poll in progress are not in
     /// it.
     due: DueTimes<u64>,
     /// Polls in progress.
     calls: OpenCount,
-    /// Each stay of a waiter has its own id, so that a late answer cannot reach a later stay.
+    /// The id for the next registration. A waiter gets a new id each time it is parked, so that a
+    /// late answer cannot reach a later registration.
     next_id: Cell<u64>,
 }
 
-/// How a waiter is to be parked.
+/// The options for parking a waiter, which hands its polling over to the queue poller.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Parking {
-    /// It is the first in the queue, and a client of another library has the lock.
+    /// Whether the waiter is the first in the queue, and a client of another library holds the
+    /// lock.
     pub(super) is_next_after_foreign: bool,
 }
 
-/// A parked waiter.
+/// A waiter that sleeps while the queue poller polls for it.
 #[derive(Debug)]
 struct Parked {
     key: LockKey,
@@ -79,9 +83,10 @@ struct Parked {
     /// When the latest request for the waiter was sent.
     asked: Timestamp,
     due: Timestamp,
-    /// The poll repeats a request whose reply was late.
+    /// Whether the planned poll repeats a request whose reply was late.
     repeats: bool,
-    /// For the head of the queue: notifies it as soon as the key is gone.
+    /// The watch that notifies the waiter as soon as the lock's key is gone. Only the head of the
+    /// queue gets one.
     watch: Option<Rc<Watch>>,
 }
 
@@ -93,7 +98,8 @@ impl Parked {
         let now = clock::now();
         let time_to_answer = self.waiter.grant_ttl().get().min(PROVISIONAL_TTL);
         self.repeats = !self.repeats && now.since(self.asked) > time_to_answer / 2;
-        // The waiter has left by the later time, so only a stop of this process causes a poll.
+        // A poll that would come after the deadline is planned well beyond it. The waiter has left
+        // by then, so that poll is sent only if this process is stopped meanwhile.
         let next = if next < self.deadline { next } else { self.deadline + 2 * MAX_AHEAD };
         self.due = if self.repeats { now } else { next };
         self.due
@@ -113,14 +119,15 @@ impl Parked {
                 self.watch = Some(watch);
                 true
             }
-            // With so many heads, polling often for each would cost too much.
+            // The limit on watches is reached. With so many locks, polling often for each would
+            // cost too much, so only a waiter behind a foreign holder does.
             Watched::Full => !is_foreign,
             Watched::Never => false,
         }
     }
 }
 
-/// A watch that has the waiter acquire.
+/// Creates a watch on `key` that tells the waiter to make an attempt.
 fn watch_for(waiter: &Rc<QueueWaiter>, key: LockKey, awaited: Awaited) -> Rc<Watch> {
     let waiter = Rc::downgrade(waiter);
     Watch::new(key, awaited, move || {
@@ -182,7 +189,8 @@ impl QueuePoller {
             let mut parked =
                 Parked { key, waiter, deadline, asked, due: next, repeats: false, watch: None };
             if parking.is_next_after_foreign {
-                // It may hold the lock for a moment only, and others take it again at once.
+                // Watch at once: the foreign holder may release soon, and other clients would
+                // retake the lock immediately.
                 let link = self.link(&parked.key);
                 parked.is_watched(true, &*link);
             }
@@ -202,10 +210,12 @@ impl QueuePoller {
                 WaiterEvent::Granted(fencing_token) => return Some(fencing_token),
                 WaiterEvent::SuccessorWatch { grant_ttl_ms, granted } => {
                     let key = &request.key;
-                    // A successor watch polls by itself, since it must name the suspect.
+                    // A waiter that watches a hand-over polls by itself, since its request must
+                    // name the client that may have left the grant unused.
                     let own_poll = if registration.take().is_some() { next } else { until };
                     if granted == Channel::nobody() {
-                        // Their turn ends when one of them takes the lock.
+                        // The lock was left free for other libraries. Their turn ends when one of
+                        // them takes it.
                         let watch = watch_for(waiter, key.clone(), Awaited::Change);
                         self.link(key).watch(&watch);
                         drop(turn_of_others.replace(watch));
@@ -239,7 +249,8 @@ impl QueuePoller {
         Registration { poller: self, id }
     }
 
-    /// Stops polling for a waiter. The first one of a lock leaves its next poll to the second.
+    /// Stops polling for a waiter. If it was a lock's first parked waiter, the second one takes
+    /// over its next poll.
     fn unregister(&self, id: u64) {
         let mut parked = self.parked.borrow_mut();
         let Some(leaving) = parked.remove(&id) else { return };
@@ -265,7 +276,8 @@ impl QueuePoller {
         (first_key == key).then_some(*id)
     }
 
-    /// When to poll for a waiter that is about to be parked, if its place suggests `next`.
+    /// Returns the time of the first poll for a waiter that is about to be parked. `next` is the
+    /// time that its position in the queue suggests.
     pub(super) fn first_poll(&self, key: &LockKey, held: &Held, next: Timestamp) -> Timestamp {
         match self.first_of(key) {
             Some(_) => next,
@@ -273,9 +285,9 @@ impl QueuePoller {
         }
     }
 
-    /// When to wake up: when the first poll is due. With several acquisitions, also often enough to
-    /// notice that this process was stopped. Only the first of them gets a message if they are
-    /// skipped, and that one need not be parked.
+    /// Returns when the poller must wake up: when the first poll is due. With several acquisitions,
+    /// it also wakes often enough to notice that this process was stopped. If the server skips this
+    /// client's waiters, only the first gets a message, and that waiter need not be parked.
     fn next(&self, now: Timestamp) -> Timestamp {
         let longest = if self.acquiring.get() > 1 { MAX_SLEEP } else { Duration::MAX };
         self.due.first().min(now + longest)
@@ -307,7 +319,8 @@ impl QueuePoller {
         let poll = |(_, id)| {
             let Parked { key, waiter, asked, .. } = parked.get_mut(&id)?;
             *asked = now;
-            // Only an acquisition finds out whether a share fits.
+            // A poll cannot tell whether there is room for a share, so such a waiter makes a real
+            // attempt.
             if waiter.token().share().is_some() {
                 waiter.notify(WaiterEvent::Acquire);
                 return None;
@@ -392,7 +405,7 @@ impl Batch for Polls {
         &poll.key
     }
 
-    /// A wrong `Go` costs only the waiter's own attempt.
+    /// No answer counts as a denial, since a wrong `Go` costs only one attempt by the waiter.
     fn denies(_: &PollAnswer) -> bool {
         false
     }
@@ -411,23 +424,26 @@ impl Batch for Polls {
     }
 }
 
-/// How much earlier than planned a poll may join others, if it is due `pause` after the last one.
+/// Returns how much earlier than planned a poll may be sent to join a batch, if it is due `pause`
+/// after the last poll.
 fn ahead(pause: Duration) -> Duration {
     (pause / GO_ALONG).min(MAX_AHEAD)
 }
 
-/// For 64 locks this blocks a server for about 0.4 ms; for a single lock, half of that.
+/// The most polls in one script. For 64 locks, the script blocks a server for about 0.4 ms; for a
+/// single lock, half of that.
 const MAX_IN_A_BATCH: usize = 64;
 
-/// Limits the memory for ten thousand polls that are due at once, and how long other requests wait
-/// behind them.
+/// The most batches of polls in flight. This limits the memory for ten thousand polls that are due
+/// at once, and how long other requests wait behind them.
 const MAX_CALLS: usize = 8;
 
-/// A poll joins others if it is due within 1/16 of its pause. So batching adds at most 7 % more
-/// polls, and a foreign holder is polled at most 11 times a second.
+/// The fraction of its pause by which a poll may be sent early to join a batch: 1/16. So batching
+/// adds at most 7 % more polls, and a foreign holder is polled at most 11 times a second.
 const GO_ALONG: u32 = 16;
 
-/// No poll joins others earlier than this. One request per second is cheap enough.
+/// The longest time by which a poll is sent early to join a batch. One request per second is cheap
+/// enough.
 const MAX_AHEAD: Duration = Duration::from_secs(1);
 
 /// The longest sleep while several acquisitions are in progress.

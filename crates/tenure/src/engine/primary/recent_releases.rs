@@ -1,4 +1,4 @@
-//! Repeats recent releases after their locks have come to another server.
+//! Repeats recent releases after their locks have moved to another server, as in a failover.
 //!
 //! A primary confirms a release before its replicas have it, and a replaced primary takes writes
 //! until its clients hear of the failover. The new primary then still has the key, and would keep
@@ -30,7 +30,7 @@ use crate::{
 #[derive(Default)]
 pub(super) struct RecentReleases {
     kept: RefCell<VecDeque<RecentRelease>>,
-    /// When the last of them is no longer needed.
+    /// The time after which none of the kept releases is needed.
     needed_until: Cell<Timestamp>,
 }
 
@@ -41,9 +41,10 @@ struct RecentRelease {
 }
 
 impl PrimaryProtocol {
-    /// Keeps a release that was answered, and whose key would have expired at `expiry`. Before the
-    /// answer, a repetition could overtake it, and the holder would be told that its key was gone.
-    /// `moves` is [`PrimaryProtocol::moves`] when it was first sent.
+    /// Keeps an answered release, to repeat it after a failover. Its key would have expired at
+    /// `expiry`. An unanswered release must not be kept: a repetition could overtake it, and the
+    /// holder would be told that its key was gone. `moves` is the value of
+    /// [`PrimaryProtocol::moves`] when the release was first sent.
     pub(super) fn remember(self: &Rc<Self>, release: &ops::Release, expiry: Timestamp, moves: u64) {
         if !self.may_fail_over() {
             return;
@@ -64,7 +65,8 @@ impl PrimaryProtocol {
         self.recent.needed_until.update(|latest| latest.max(needed_until));
     }
 
-    /// Repeats the releases of the locks that have moved. They stay, in case of another failover.
+    /// Repeats the releases of the locks that have moved. The releases are kept, in case of another
+    /// failover.
     pub(super) fn follow_releases(self: &Rc<Self>, has_moved: &dyn Fn(&LockKey) -> bool) {
         let now = clock::now();
         let kept = self.recent.kept.borrow();
@@ -72,15 +74,16 @@ impl PrimaryProtocol {
         task::spawn(Rc::clone(self).repeat(moved.cloned().collect()));
     }
 
-    /// Only sentinels and clusters tell a client of a failover. Any address may lead to a cluster.
+    /// Whether this client could learn of a failover, which only sentinels and clusters report. Any
+    /// address may turn out to lead to a cluster.
     fn may_fail_over(&self) -> bool {
         let Address::Server(address) = &self.address else { return false };
         !matches!(address.topology, Topology::Single)
             || self.node.sharding().is_some_and(Sharding::is_known)
     }
 
-    /// Sends a few at a time, so that renewals do not wait behind thousands. Closing the client
-    /// does not wait for them, since their holders were told that they are done.
+    /// Sends releases again, a few at a time, so that renewals do not wait behind thousands.
+    /// Closing the client does not wait for them, since their holders were told that they are done.
     async fn repeat(self: Rc<Self>, releases: Vec<RecentRelease>) {
         let repeat_one = async |recent: &RecentRelease| {
             let pending = PendingRelease {
@@ -107,12 +110,14 @@ impl PrimaryProtocol {
     }
 }
 
-/// With the servers' defaults, a crashed primary is replaced within 35 s.
+/// The longest time for which a release is kept. With the servers' defaults, a crashed primary is
+/// replaced within 35 s.
 const MAX_AGE: Duration = Duration::from_secs(60);
 
-/// About 2 MB. The new primary lacks the *first* releases after its promotion, so they must stay
-/// until the client hears of it: this is enough for two seconds at 4 000 releases a second.
+/// The most releases that are kept, in about 2 MB. The new primary lacks the *first* releases after
+/// its promotion, so they must stay until the client hears of it: this is enough for two seconds at
+/// 4 000 releases a second.
 const MAX_KEPT: usize = 8_192;
 
-/// A server answers so many within about a millisecond.
+/// How many releases are repeated at a time. A server answers that many within about a millisecond.
 const MAX_AT_ONCE: usize = 64;

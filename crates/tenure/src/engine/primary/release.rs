@@ -30,17 +30,19 @@ impl Releasing for PrimaryProtocol {
         let Some(entry) = self.leases.remove(lease) else { return };
         let outcome = ReleaseOutcome::new(&entry, reply);
         let cleanup = entry.details.cleanup_at_release();
-        // Only the releases of former waiters report, so that the others can be batched.
+        // Only the release of a former waiter reports timeouts, so that other releases can be
+        // batched.
         let timeouts = entry.record_end_of_hold().filter(|_| !cleanup.entries.is_empty());
         let release = ops::Release { cleanup, timeouts, ..release_of(&entry) };
         let mut until = entry.latest_expiry();
         if entry.details.may_have_late_requests() {
-            // Such a request could set the key again after its expiry.
+            // A late request could set the key again after its expiry.
             until = until.max(clock::now() + LATEST_ARRIVAL);
         }
         let mut pending = Pending { recipient: Rc::clone(&self.node), release, until };
         let moves = self.moves.get();
-        // First, since a table in memory frees the lock at once, and the guard may still exist.
+        // End the lease before sending, since a table in memory frees the lock at once, and the
+        // guard may still exist.
         entry.settle();
         let first = pending.send_first();
         let in_progress = self.context.releases.begin();
@@ -51,7 +53,8 @@ impl Releasing for PrimaryProtocol {
             let first = first.await;
             let next = first.as_ref().ok().map(|answer| answer.next);
             if next == Some(Next::More) {
-                // Before the caller gets its answer, since its process may end then.
+                // Finish the hand-over before the caller gets its answer, since its process may end
+                // then.
                 Box::pin(primary.serve_queue(&pending.release)).await;
             }
             outcome.report(KeyState::of_release(&first).into_verdict());
@@ -131,8 +134,8 @@ impl PrimaryProtocol {
         self.send_undo(release, expiry, None);
     }
 
-    /// The same for a waiter without an unanswered request. Thousands may leave at once, so their
-    /// undos pass the window, as their attempts did.
+    /// Like `undo`, for a queued waiter that has no unanswered request. Thousands may leave at
+    /// once, so their undos go through flow control, as their attempts did.
     pub(super) fn leave_queue(self: &Rc<Self>, release: ops::Release, expiry: Timestamp) {
         let mut reservation = self.flow(&release.key).reserve(Priority::Queued);
         if reservation.has_entered() {
@@ -204,8 +207,8 @@ impl PrimaryProtocol {
         }
     }
 
-    /// A writer has left the queue, so the readers behind it may enter. Only the script that
-    /// releases a share admits readers, so this calls it with an unused token.
+    /// Lets in the readers that were queued behind a writer that has left the queue. Only the
+    /// script that releases a share admits readers, so this calls it with an unused token.
     async fn admit_shares(&self, writer: &ops::Release) {
         let Ok(random) = random::token() else { return };
         let unused = wire::token(random, &HolderLabel::default());
@@ -213,8 +216,8 @@ impl PrimaryProtocol {
         self.serve_queue(&ops::Release::new(writer.key.clone(), unused, writer.policy)).await;
     }
 
-    /// Goes on serving a queue after a release has stopped at many dead waiters. The token no
-    /// longer holds the lock, so releasing it again takes the lock from nobody.
+    /// Continues a hand-over that a release left unfinished after removing many dead waiters. The
+    /// token no longer holds the lock, so releasing it again takes the lock from nobody.
     async fn serve_queue(&self, released: &ops::Release) {
         let ops::Release { key, token, policy, .. } = released;
         let again = ops::Release::new(key.clone(), token.clone(), *policy);
@@ -227,9 +230,10 @@ impl PrimaryProtocol {
     }
 }
 
-/// When to check whether a lock has a holder again that was left free for other libraries. This is
-/// after the end of their turn.
+/// How long after leaving a lock free for other libraries to check whether it has a holder again.
+/// Their turn has ended by then.
 const LEFT_FREE_CHECK: Duration = Duration::from_millis(400);
 
-/// Each request removes dead waiters, so only a server that lies needs this limit.
+/// The longest time that `serve_queue` goes on. Each request removes dead waiters, so only a server
+/// that lies needs this limit.
 const MAX_SERVING: Duration = Duration::from_secs(10);

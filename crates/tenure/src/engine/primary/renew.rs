@@ -50,7 +50,7 @@ impl PrimaryProtocol {
 struct RenewalBatch {
     primary: Rc<PrimaryProtocol>,
     sent: Timestamp,
-    /// [`PrimaryProtocol::moves`] at that time.
+    /// The value of [`PrimaryProtocol::moves`] when the batch was sent.
     moves: u64,
     _open: Counted,
 }
@@ -88,7 +88,8 @@ impl Batch for RenewalBatch {
             self.primary.leases.log_failed_renewal(id, error);
         }
         let verdict = self.primary.apply_renewal(id, self.sent, Purpose::Renewal, state);
-        // The usual pause after a failure would waste what a failover has left of the lease.
+        // If the lock has moved to another server, retry at once. The usual pause after a failure
+        // would waste what the failover has left of the lease.
         let has_moved = self.primary.moves.get() != self.moves;
         if has_moved && matches!(verdict, Some(Verdict::Indeterminate(_))) {
             self.primary.leases.renew_at_once(id);
@@ -139,7 +140,7 @@ impl Renewing for PrimaryProtocol {
     async fn revalidate(self: Rc<Self>, lease: Leased) -> Result<(), RevalidateError> {
         let id = lease.0;
         self.leases.revalidate(&lease, self.renew_now(id, Purpose::Proof)).await?;
-        // An expiry has ended the watch.
+        // If the lease had expired, that ended the watch on its key, so start a new one.
         if self.leases.with(id, |entry| entry.details.watch.is_none()) == Some(true) {
             self.watch_later(id);
         }
@@ -156,6 +157,7 @@ fn shared_lock((_, renewal): &LeaseRenewal) -> Option<&LockKey> {
     renewal.token.share().map(|_| &renewal.key)
 }
 
-/// A share takes several times as long as a whole lock. Every fiftieth script also collects garbage
-/// for about 0.6 ms, and should still end within 1 ms.
+/// The most shares that one script renews. A share takes several times as long as an exclusive
+/// lock. Every fiftieth script also collects garbage for about 0.6 ms, and should still end within
+/// 1 ms.
 const MAX_SHARES: usize = 8;

@@ -50,8 +50,8 @@ impl ToWatch {
 
 impl PrimaryProtocol {
     /// Plans to watch the key of a lease that was just granted, restored or moved, and ends its
-    /// earlier watch. With a short TTL, renewals notice a change as quickly. The key says nothing
-    /// about one share.
+    /// earlier watch. Skips leases with a short TTL, whose renewals notice a change as quickly, and
+    /// shares, since the key says nothing about a single share.
     pub(super) fn watch_later(&self, id: LeaseId) {
         self.leases.with(id, |entry| {
             entry.details.watch = None;
@@ -100,8 +100,10 @@ impl PrimaryProtocol {
 /// How long a lease is held before its key is watched. Most are released earlier.
 const WATCH_AFTER: Duration = Duration::from_millis(250);
 
-/// With this TTL, renewals are a third of a second apart.
+/// The shortest TTL for which a key is watched. With this TTL, renewals are a third of a second
+/// apart.
 const MIN_WATCHED_TTL: Duration = Duration::from_secs(1);
 
-/// Limits how often a client with many short leases wakes up.
+/// The shortest sleep of the task that starts watches. It limits how often a client with many short
+/// leases wakes up.
 const MIN_PAUSE: Duration = Duration::from_millis(20);

@@ -1,7 +1,8 @@
 //! An acquisition at several nodes, which vote and have no queue.
 //!
 //! Each attempt is a `Round` with a new token. A release writes the lease's fencing token to every
-//! node, so their counters are equal again and the next attempt takes one round trip.
+//! node, so all have the same last fencing token (their *counter*), and the next attempt takes one
+//! round trip.
 
 use std::{rc::Rc, sync::Arc, time::Duration};
 
@@ -129,14 +130,15 @@ pub(in crate::engine) struct QuorumAcquisition<'a> {
     sent: Timestamp,
     /// The largest fencing token that any node reported.
     largest_seen: Option<FencingToken>,
-    /// The votes on this token.
+    /// The current attempt, with the nodes' votes on `token`.
     round: Option<Round<'a>>,
     refusers: Refusers,
     /// What is known about the granted lease on each node.
     holds: Vec<NodeHold>,
-    /// Begins with the first pause.
+    /// The subscription to notifications of releases. It begins with the first pause.
     subscription: Option<ReleaseSubscription>,
-    /// The nodes were asked for their roles, since one of them is a replica.
+    /// Whether the nodes were already probed for their roles, which happens once one turns out to
+    /// be a replica.
     knows_roles: bool,
 }
 
@@ -216,7 +218,8 @@ impl QuorumAcquisition<'_> {
         let round = Round::begin(self.protocol, self.request, self.token.clone(), proposal, limit);
         let round = self.round.insert(round);
         self.sent = round.attempt.sent();
-        // Most of the wait must remain for the vote of a slow node.
+        // The longest time for which a refusing key may be taken for a rival's vote. Most of the
+        // wait must remain for the vote of a slow node.
         let max_age = match waiting.left(self.sent) {
             _ if self.request.wait == ONE_ATTEMPT => LAST_TRY / 4,
             Some(left) => left.saturating_sub(LAST_TRY) / 4,
@@ -246,7 +249,8 @@ impl QuorumAcquisition<'_> {
 
     /// When to try again after a refusal; `None` to give up.
     fn next_try(&mut self, held: &Held, progress: &mut Progress<'_>) -> Option<Timestamp> {
-        // This token has some of the votes, and so have others: possibly nobody holds the lock.
+        // The vote is split: this attempt has some of the votes, and so have others. Possibly
+        // nobody holds the lock.
         if let Some(round) = &self.round
             && round.attempt.is_split()
             && !self.refusers.are_lasting(&round.attempt)
@@ -258,8 +262,9 @@ impl QuorumAcquisition<'_> {
         Some(longest.map_or(next, |pause| next.min(clock::now() + pause)))
     }
 
-    /// Whether a majority has answered, and only the new key of a rival has kept this attempt from
-    /// it. Behind a key that stays, the failed nodes are the reason, since they could outvote it.
+    /// Whether the attempt failed from contention: a majority has answered, and only a rival's new
+    /// key has denied it that majority. If the key was seen before, the failed nodes are to blame
+    /// instead, since they could outvote it.
     fn has_lost_to_rival(&mut self, failure: &NoQuorum) -> bool {
         let Some(round) = &self.round else { return false };
         let is_new = self.refusers.record(&round.attempt).is_zero();
@@ -267,7 +272,8 @@ impl QuorumAcquisition<'_> {
         is_new && failure.failed.len() + quorum.needed() <= quorum.nodes()
     }
 
-    /// It is unknown whether the lock is free. `held`: a holder that it may help to wait for.
+    /// Decides what follows when it is unknown whether the lock is free. `held` is a holder that it
+    /// may help to wait for.
     fn after_failure(
         &mut self,
         failure: NoQuorum,
@@ -301,8 +307,9 @@ impl QuorumAcquisition<'_> {
         }
     }
 
-    /// Ends the acquisition if the nodes are a primary with its replicas, and so no quorum. The
-    /// first attempt may have failed before all of them had answered.
+    /// Fails the acquisition if the nodes are a primary with its replicas, and so no quorum. If
+    /// only some are known to be replicas, retries once, since the first attempt may have failed
+    /// before all had answered.
     fn among_replicas(&mut self, failure: &NoQuorum) -> Option<Decision> {
         let voters = &self.protocol.voters;
         let is_replica = |error: &NodeError| error.kind() == NodeErrorKind::ReadOnly;

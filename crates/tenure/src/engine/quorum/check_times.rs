@@ -1,4 +1,5 @@
-//! When to check a lease that some node does not count for.
+//! Schedules the checks of a lease while some node lacks its key, or does not count toward its
+//! majority yet. A check is a renewal that extends nothing.
 
 use std::time::Duration;
 
@@ -8,15 +9,16 @@ use crate::{clock, platform::random};
 
 #[derive(Debug)]
 pub(super) struct CheckTimes {
-    /// [`Timestamp::MAX`] if no check is planned.
+    /// The time of the next check; [`Timestamp::MAX`] if none is planned.
     pub(super) next: Timestamp,
-    /// When the last check without a pause was planned.
+    /// When `at_once` was last called.
     hurried: Option<Timestamp>,
     pauses: Backoff,
 }
 
 impl CheckTimes {
-    /// The pauses grow to that between failed renewals, a twelfth of the TTL.
+    /// Creates an empty schedule. The pauses between checks grow to a twelfth of the TTL, like
+    /// those between failed renewals.
     pub(super) fn new(ttl: Ttl) -> Self {
         let longest = (ttl.get() / 12).max(FIRST_PAUSE);
         Self { next: Timestamp::MAX, hurried: None, pauses: Backoff::new(FIRST_PAUSE, longest) }
@@ -30,7 +32,8 @@ impl CheckTimes {
         clock::now() + self.pauses.next_delay(random::jitter())
     }
 
-    /// Now, but not twice in a row: a server that evicts each restored key must cause no busy loop.
+    /// Returns the current time for an immediate check, unless one was requested just before. A
+    /// server that evicts each restored key must not cause a busy loop.
     pub(super) fn at_once(&mut self) -> Timestamp {
         let now = clock::now();
         if self.hurried.replace(now).is_some_and(|last| now < last + FIRST_PAUSE) {
@@ -39,12 +42,13 @@ impl CheckTimes {
         now
     }
 
-    /// The end of the shortest pause, from which the pauses grow again.
+    /// Resets the backoff, and returns the end of the shortest pause.
     pub(super) fn soon(&mut self) -> Timestamp {
         self.pauses.reset();
         clock::now() + FIRST_PAUSE
     }
 }
 
-/// By then a rival has undone its vote, and most locks are released and need no repair.
+/// The shortest pause before a check. By then a rival has undone its vote, and most locks are
+/// released and need no repair.
 const FIRST_PAUSE: Duration = Duration::from_millis(25);

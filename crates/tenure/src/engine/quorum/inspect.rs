@@ -60,8 +60,8 @@ impl Inspecting for QuorumProtocol {
 }
 
 impl QuorumProtocol {
-    /// Asks one node. Unless stale answers will do, it is an error if a node without a vote reports
-    /// the lock as free: it may have forgotten the holder.
+    /// Inspects the lock at one node. Unless stale answers will do, it is an error if an ineligible
+    /// node reports the lock as free: it may have forgotten the holder.
     fn inspect_at(
         &self,
         id: NodeId,
@@ -73,7 +73,7 @@ impl QuorumProtocol {
         if inspect.allow_stale {
             return Box::pin(inspection);
         }
-        // Queued behind the inspection, in case the node loses its data in between.
+        // Read the marker after the inspection, in case the node loses its data in between.
         let peek = MarkerMode::Peek.into();
         let marker = voters.ask_with_marker(id, ops::Probe::CLOCK, max_ttl, peek, MAX_LIMIT);
         Box::pin(async move {
@@ -119,7 +119,7 @@ pub(in crate::engine) fn merge_inspections(
         .collect();
     counters.sort_unstable();
     // Every node of the majority knows the holder's fencing token. A larger one comes from a node
-    // without it.
+    // outside that majority.
     let rank = if holder.is_some() { quorum.needed() } else { 1 };
     let last_fencing_token =
         counters.len().checked_sub(rank).and_then(|index| counters.get(index).copied().flatten());

@@ -10,9 +10,9 @@ use crate::{
 /// Merges the states of all nodes. Unreachable nodes are part of the total, since two disjoint
 /// majorities of the reachable ones could exist.
 ///
-/// The verdict is "gone" or "other" once so many nodes lack our key that a majority is impossible,
-/// according to what most of them have. It is "already released" if a majority had the key until it
-/// was released, but too few until this release.
+/// The verdict is "gone" or "other" once so many nodes lack the lease's key that a majority is
+/// impossible, according to what most of them have. It is "already released" if a majority has
+/// released the key, but too few of them through this release.
 #[derive(Debug)]
 pub(super) struct MajorityCount {
     quorum: Quorum,
@@ -21,7 +21,7 @@ pub(super) struct MajorityCount {
     others: Vec<Holder>,
     already_released: usize,
     failed: Vec<NodeError>,
-    /// [`MajorityCount::add`] has returned a result.
+    /// Whether [`MajorityCount::add`] has already returned the verdict.
     is_settled: bool,
 }
 

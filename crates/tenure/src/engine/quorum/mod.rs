@@ -54,7 +54,7 @@ pub(super) struct QuorumProtocol {
     context: EngineContext,
     voters: Rc<Voters>,
     leases: Leases<QuorumLease>,
-    /// When to check which lease, for its repair.
+    /// When each lease is next checked, to repair its key on nodes that lack it.
     checks: DueTimes<LeaseId>,
     pace: RenewalPace,
     shared_locks: SharedLocks,

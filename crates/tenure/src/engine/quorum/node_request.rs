@@ -14,9 +14,10 @@ pub(super) struct NodeRequest {
     pub(super) answered: bool,
     /// Why the node's answer is unknown.
     pub(super) last_error: Option<NodeError>,
-    /// The node was known to be unreachable when the request was sent.
+    /// The node's last error, if it was known to be unreachable when the request was sent.
     pub(super) unreachable: Option<NodeError>,
-    /// Why the node's grant is not a vote, until the end of the attempt.
+    /// Why the node's grant does not count as a vote. Once set, it stays until the end of the
+    /// attempt.
     pub(super) ineligible: Option<NodeError>,
     /// The fencing token that the node granted while it was ineligible.
     pub(super) granted_while_ineligible: Option<FencingToken>,
@@ -29,7 +30,8 @@ impl NodeRequest {
         error.is_some_and(|error| error.kind() == NodeErrorKind::TimedOut && error.may_be_applied())
     }
 
-    /// Records a failed request. An earlier one that may still arrive remains recorded.
+    /// Records the error of a failed request, unless that would replace the error of an earlier
+    /// request that may still arrive.
     pub(super) fn failed(&mut self, error: NodeError) {
         if !self.last_error.as_ref().is_some_and(NodeError::may_be_applied) {
             self.last_error = Some(error);
@@ -37,7 +39,7 @@ impl NodeRequest {
     }
 }
 
-/// A node's answer to one of these requests.
+/// A node's answer to a request for its vote, or for the confirmation of a fencing token.
 pub(super) enum NodeResponse {
     Vote(NodeId, Result<Checked<Ballot>, NodeError>),
     Confirmation(NodeId, Result<Checked<Confirmation>, NodeError>),

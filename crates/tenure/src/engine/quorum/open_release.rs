@@ -1,8 +1,8 @@
 //! The nodes that have yet to answer a release or an undo.
 //!
 //! Once a majority is rid of the key, the lock is free. The other nodes still get their releases,
-//! but `close` succeeds without them. They enter each node's backlog instead, which stops
-//! further attempts there before they fill the memory.
+//! but `close` succeeds without them. Those releases count as open undos in flow control instead,
+//! which stops further attempts at a node before they fill the memory.
 
 use std::{
     cell::{Cell, RefCell},
@@ -46,7 +46,7 @@ impl OpenAtVoters {
         }
     }
 
-    /// Counts the release in the backlog of each node that has not answered.
+    /// Counts the release as an open undo in the flow control of each node that has not answered.
     pub(super) fn enter_backlogs(&self) {
         for OpenNode { id, in_backlog, .. } in self.nodes.borrow_mut().iter_mut() {
             in_backlog.get_or_insert_with(|| self.protocol.flow.begin_undo(*id));

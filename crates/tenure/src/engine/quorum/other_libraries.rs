@@ -21,13 +21,14 @@ pub(super) struct SharedLocks(RefCell<HashMap<LockKey, SharedLock>>);
 #[derive(Debug, Default)]
 struct SharedLock {
     last_seen: Timestamp,
-    /// The holder at that time; `None` for a client of tenure.
+    /// The holder at `last_seen`; `None` for a client of tenure.
     foreign_holder: Option<Holder>,
     /// How much longer the clients of tenure have had the lock than other libraries.
     lead: Duration,
-    /// The reverse, since a race may take long. One of the two is zero.
+    /// How much longer other libraries have had the lock than the clients of tenure. This is
+    /// counted too, since winning the lock back may take long. Either `lead` or `lag` is zero.
     lag: Duration,
-    /// The pauses of the race, once it has begun.
+    /// The backoff for fast polling (a *race*), once that has begun.
     race: Option<Backoff>,
 }
 
@@ -49,7 +50,8 @@ impl SharedLocks {
         if let Some(lock) = locks.get_mut(key).filter(|lock| lock.is_recent(now)) {
             return lock.record_foreign(now, holder);
         }
-        // Only before the table would grow, so that the cost for each entry is constant.
+        // Prune old entries only when the table would grow, so that the cost for each entry is
+        // constant.
         if locks.len() == locks.capacity() {
             locks.retain(|_, lock| lock.is_recent(now));
             let kept = locks.len();
@@ -99,14 +101,17 @@ impl SharedLock {
     }
 }
 
-/// The pauses double from here, so a long hold costs only a few further attempts.
+/// The first pause of fast polling. The pauses double from here, so a long hold costs only a few
+/// further attempts.
 const MIN_RACE_PAUSE: Duration = Duration::from_millis(1);
 
-/// Longer than the usual pauses, which then apply again.
+/// The longest pause of fast polling. It exceeds the usual pauses, which then apply again.
 const MAX_RACE_PAUSE: Duration = Duration::from_secs(1);
 
-/// The most that one side makes up for, and so the longest time before a race.
+/// The largest imbalance in holding time that either side makes up for, and so the longest time
+/// before fast polling begins.
 const MAX_LEAD: Duration = Duration::from_secs(2);
 
-/// A lock that this client has not used for so long is no longer busy.
+/// How long a lock's entry is kept. A lock that this client has not used for so long no longer
+/// counts as contended.
 const RETENTION: Duration = Duration::from_secs(10);

@@ -7,34 +7,35 @@ use crate::{engine::lease::KeyState, node::PendingCleanup};
 /// What is known about a lease on one node.
 #[derive(Clone, Debug, Default)]
 pub(super) struct NodeHold {
-    /// What may remain of the lease's wait on the node.
+    /// What the acquisition may have left at the node, for the release to clean up.
     pub(super) cleanup: PendingCleanup,
     /// When the node first reported that it has the key. `None` if it has reported losing it since.
     since: Option<Timestamp>,
-    /// A request for the key was not answered, so it may still arrive.
+    /// Whether a request to set the key is unanswered, so that it may still arrive.
     pub(super) is_unsure: bool,
-    /// The client still waits for the answer to such a request.
+    /// Whether the client is still waiting for the answer to a request to set the key.
     pub(super) is_awaited: bool,
-    /// The node has not answered since its connection was replaced, so it may have restarted.
+    /// Whether the node may have restarted: it has not answered since its connection was replaced.
     is_doubted: bool,
-    /// The resumption of the lease left it open whether the node has the key.
+    /// Whether resuming the lease left it unknown if the node has the key.
     is_unanswered: bool,
-    /// The lease was resumed, so requests of its earlier client may still arrive.
+    /// Whether the lease was resumed, so that requests of its earlier client may still arrive.
     is_resumed: bool,
 }
 
 impl NodeHold {
-    /// The node reported at `now` that it has the key.
+    /// Creates the state of a node that reported at `now` that it has the key.
     pub(super) fn granted(cleanup: PendingCleanup, now: Timestamp) -> Self {
         Self { cleanup, since: Some(now), ..Self::default() }
     }
 
-    /// The same for a resumed lease.
+    /// Marks the state as that of a resumed lease.
     pub(super) fn resumed(self) -> Self {
         Self { is_resumed: true, ..self }
     }
 
-    /// What a release must remove or guard against.
+    /// Returns what the release must clean up at this node, including whether late requests call
+    /// for a tombstone.
     pub(super) fn cleanup_at_release(&self) -> PendingCleanup {
         let mut cleanup = self.cleanup.clone();
         cleanup.ambiguous |= self.is_resumed;
@@ -56,12 +57,13 @@ impl NodeHold {
         self.is_unsure || self.cleanup.ambiguous
     }
 
-    /// The node was asked for the key, and has not answered yet.
+    /// Creates the state of a node that was asked to set the key, and has not answered yet.
     pub(super) fn asked() -> Self {
         Self { is_unsure: true, is_awaited: true, ..Self::default() }
     }
 
-    /// The resumption of the lease left it open whether the node has the key.
+    /// Creates the state of a node for which resuming the lease left it unknown whether it has the
+    /// key.
     pub(super) fn unanswered() -> Self {
         Self { is_unanswered: true, is_resumed: true, ..Self::default() }
     }
@@ -73,12 +75,13 @@ impl NodeHold {
 /// held the lock in between. So a node that got its key later counts only once a majority
 /// has confirmed a renewal that was sent after that. `testing/models/src/repair.rs` refutes simpler rules.
 ///
-/// A node that was asked along with the others, and granted after the outcome but within its time
-/// limit, counts like them. This assumes that the others kept their keys during that short time.
+/// A node that was asked along with the others counts like them if it granted after the attempt was
+/// decided, but within its time limit. This assumes that the others kept their keys during that
+/// short time.
 #[derive(Debug)]
 pub(super) struct Placement {
     pub(super) holds: Box<[NodeHold]>,
-    /// A majority is known to have had the key at this time.
+    /// The latest time at which a majority is known to have had the key.
     proved_at: Timestamp,
 }
 
@@ -132,7 +135,7 @@ impl Placement {
         hold.since.is_some_and(|since| hold.is_doubted || since > self.proved_at)
     }
 
-    /// Records that the node has a new connection.
+    /// Records that the node has a new connection, so that it may have restarted and lost the key.
     pub(super) fn doubt(&mut self, node: NodeId) {
         if let Some(hold) = self.holds.get_mut(node.0) {
             hold.is_doubted = hold.since.is_some();
@@ -158,7 +161,7 @@ impl Placement {
         }
     }
 
-    /// Records a grant that arrived after the outcome, but in time.
+    /// Records a grant that arrived after the attempt was decided, but within its time limit.
     pub(super) fn voted(&mut self, node: NodeId) {
         self.reported(self.proved_at, node, true);
     }

@@ -56,7 +56,7 @@ fn read_at(
     since: Option<Ttl>,
 ) -> Answering<NodeAnswer> {
     let stored = voters.ask(id, read.clone(), MAX_LIMIT);
-    // Queued behind the read, in case the node loses its data in between.
+    // Check the marker after the read, in case the node loses its data in between.
     let remembers = since.map(|span| voters.remembers(id, span, MAX_LIMIT));
     Box::pin(async move {
         let StoredRecord { record, wall_us } = stored.await?;
@@ -104,7 +104,8 @@ fn newest(quorum: Quorum, answers: &[NodeAnswer]) -> Option<RecordRead> {
     })
 }
 
-/// More than between clocks that are synchronised, and no more than the shortest period.
+/// How far the nodes' clocks may differ and still count as agreeing. It is more than synchronised
+/// clocks differ, and no more than the shortest period of a job.
 const MAX_APART_US: u64 = 1_000_000;
 
 /// What became of a record on a majority of the nodes, if these answers make it certain.

@@ -1,8 +1,8 @@
-//! Tells the passing votes of rivals from keys that stay.
+//! Distinguishes the short-lived keys of rival attempts from keys that stay.
 //!
-//! If rivals have split the prompt nodes, a slow node would decide between them, and the lock would
-//! work at its pace. So they give up and try again, as they do if that node is dead. But a key
-//! that stays belongs to a holder or a dead client, and then only the slow node can decide.
+//! If rivals have split the votes of the fast nodes, a slow node would decide between them, and the
+//! lock would work at its pace. So they give up and try again, as they do if that node is dead. But
+//! a key that stays belongs to a holder or a dead client, and then only the slow node can decide.
 //!
 //! So an attempt waits for half as long as it has seen the keys that refuse it. Behind a key that
 //! stays, the waits grow until they are long enough. Behind a rival that waits itself, they shrink.
@@ -22,7 +22,8 @@ pub(super) struct Refusers(Vec<Option<Refuser>>);
 #[derive(Debug)]
 struct Refuser {
     holder: Holder,
-    /// Tells the attempts of one client apart.
+    /// The node's last fencing token at the refusal. It tells apart the attempts of one client,
+    /// which all show the same holder.
     last_fencing_token: Option<FencingToken>,
     since: Timestamp,
 }
@@ -47,8 +48,9 @@ impl Refusers {
         attempt.sent().since(newest)
     }
 
-    /// Whether keys that are too old for votes rule out a majority. A holder's keys can look like a
-    /// split, since a late grant may have a larger fencing token than the lease.
+    /// Whether the attempt was refused by keys that are too old to be the votes of rivals. A
+    /// holder's keys can look like a split vote, since a late grant may have a larger fencing token
+    /// than the lease.
     pub(super) fn are_lasting(&mut self, attempt: &Attempt) -> bool {
         matches!(attempt.outcome(), Some(Outcome::Held(_))) && self.record(attempt) > LONGEST_VOTE
     }

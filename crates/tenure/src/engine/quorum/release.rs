@@ -31,7 +31,7 @@ use crate::{
 /// The first answers of the nodes to the release of a lease.
 struct ReleaseVotes {
     majority: MajorityCount,
-    /// `None` once it is reported.
+    /// Reports the result to the holder and the log. `None` once that is done.
     outcome: Option<ReleaseOutcome>,
 }
 
@@ -53,9 +53,10 @@ impl Releasing for QuorumProtocol {
         let outcome = Some(ReleaseOutcome::new(&entry, reply));
         let votes = Rc::new(RefCell::new(ReleaseVotes { majority, outcome }));
         let mut release = release_of(&entry);
-        // With equal counters, all nodes grant the same fencing token next.
+        // Give every node the same last fencing token, so that all grant the same one next.
         release.fencing_token = Some(entry.cell.fencing_token());
-        // First, since a table in memory frees the lock at once, and the guard may still exist.
+        // End the lease before sending, since a table in memory frees the lock at once, and the
+        // guard may still exist.
         entry.cell.lose(LossReason::Released);
         let open = OpenAtVoters::begin(self);
         for (node, hold) in self.voters.ids().zip(&entry.details.placement.holds) {
@@ -69,7 +70,7 @@ impl Releasing for QuorumProtocol {
             let release = ops::Release { cleanup: hold.cleanup_at_release(), ..release.clone() };
             let mut until = entry.latest_expiry();
             if hold.may_have_late_requests() {
-                // Such a request could set the key again after its expiry.
+                // A late request could set the key again after its expiry.
                 until = until.max(clock::now() + LATEST_ARRIVAL);
             }
             let pending = PendingRelease { recipient: self.voters.voter(node), release, until };
@@ -87,27 +88,30 @@ impl Releasing for QuorumProtocol {
         self.leases.move_hold_end(lease, end);
     }
 
-    /// A quorum has no readers, so the handle has refused this already.
+    /// Refuses the downgrade, since a quorum has no readers. The handle has normally refused it
+    /// already.
     fn downgrade(self: &Rc<Self>, _: Holding, request: Box<AcquireRequest>, reply: AcquireReply) {
         if let Err(error) = check(&request) {
             _ = reply.send(Err(AcquireError::Config { key: Some(request.key), error }));
         }
     }
 
-    /// Still reaches the other nodes after the result is certain.
+    /// Releases a lock by its lock token. The request still reaches the other nodes after the
+    /// result is certain.
     fn release_by_token(
         self: &Rc<Self>,
         mut release: ops::Release,
     ) -> Answering<Result<Release, NodeErrors>> {
         release.policy = self.adapt(release.policy);
         // Only a release with a fencing token notifies the waiters. The lease's own is not known,
-        // and the smallest raises no counter.
+        // so send the smallest, which raises no node's last fencing token.
         release.fencing_token = Some(FencingToken::MIN);
         let answers = self.voters.ask_all(&release, MAX_LIMIT);
         self.voters.until_certain(answers, merge_releases)
     }
 
-    /// Waits for all answers, since a request that nobody waits for may never be sent.
+    /// Takes the lock from any holder. Waits for all answers, since a request that nobody waits for
+    /// may never be sent.
     fn force_release(
         self: &Rc<Self>,
         mut force: ops::ForceRelease,
@@ -148,7 +152,8 @@ impl QuorumProtocol {
         }
         open.enter_backlogs();
         for (node, release) in undos {
-            // Directly to the node that got the attempt, even if that is a second address of a server.
+            // Send directly to the node that got the attempt, even if it is a second address of a
+            // server.
             let mut pending =
                 PendingRelease::undo(Rc::clone(self.voters.get(node)), release, expiry);
             let first = pending.send();
@@ -162,7 +167,7 @@ impl QuorumProtocol {
         }
     }
 
-    /// Returns whether the node has answered.
+    /// Repeats an undo at one node for as long as needed. Returns whether the node has answered.
     async fn finish_undo(
         &self,
         pending: &mut PendingRelease<impl Recipient>,
@@ -226,8 +231,9 @@ fn merge_releases(quorum: Quorum, answers: &Answers<Released>) -> Option<Release
     }
 }
 
-/// The holder whose keys were deleted on most nodes, once a majority has answered. Or the foreign
-/// value that was left alone, if a majority has it or nothing was deleted.
+/// Merges the answers to a forced release, once a majority has answered. The result names the
+/// holder whose keys were deleted on most nodes. It names the foreign value that was left alone
+/// instead, if a majority has that value or nothing was deleted.
 fn merge_forced(quorum: Quorum, answers: &Answers<Released>) -> Option<Release> {
     if answers.iter().flatten().count() < quorum.needed() {
         return None;

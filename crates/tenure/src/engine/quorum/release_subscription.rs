@@ -25,13 +25,14 @@ use crate::{
 
 /// Receives the notifications of one lock from all its nodes.
 ///
-/// It starts after the first refusal, and so misses earlier releases. For that reason the first
-/// poll comes soon.
+/// The subscription starts after the first refusal, and so misses earlier releases. For that reason
+/// the first poll comes soon.
 pub(super) struct ReleaseSubscription {
     voters: Rc<Voters>,
     timers: Rc<Timers>,
     listener: Rc<ReleaseListener>,
-    /// While enough other clients listen: when to subscribe again.
+    /// When to subscribe again. Set while this waiter has unsubscribed because enough other clients
+    /// listen.
     suspended_until: Option<Timestamp>,
 }
 
@@ -47,8 +48,8 @@ impl ReleaseSubscription {
         subscription
     }
 
-    /// Sleeps until it is time to try again. A notification can shorten the pause, and a crowd
-    /// lengthens it.
+    /// Sleeps until it is time to try again. A notification can shorten the pause. If enough other
+    /// clients listen, this one unsubscribes and polls slowly instead.
     pub(super) async fn pause(&mut self, waiting: &mut Waiting, next: Timestamp) {
         if self.suspended_until.take_if(|until| clock::now() >= *until).is_some() {
             self.subscribe();
@@ -66,7 +67,7 @@ impl ReleaseSubscription {
             }
         }
         let poll = clock::now() + Backoff::new(CROWD_POLL, CROWD_POLL).next_delay(random::jitter());
-        // A single try repeats a split vote after its deadline.
+        // `next` may be after the deadline, since even a single try is repeated after a split vote.
         self.timers.sleep_until(poll.min(waiting.deadline().max(next))).await;
     }
 
@@ -85,10 +86,11 @@ impl Drop for ReleaseSubscription {
     }
 }
 
-/// The mean pause of a client that does not listen, as in other libraries.
+/// The mean pause between the polls of a client that has unsubscribed, as in other libraries.
 const CROWD_POLL: Duration = Duration::from_millis(250);
 
-/// A few polls, so that looking for room costs less than they do.
+/// How long a client stays unsubscribed. It spans a few polls, so that subscribing again costs less
+/// than the polls do.
 const SUSPENSION: Duration = Duration::from_secs(1);
 
 #[cfg(test)]

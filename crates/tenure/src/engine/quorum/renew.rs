@@ -32,9 +32,10 @@ use crate::{
 struct RenewalRound {
     sent: Timestamp,
     purpose: Purpose,
-    /// The same for all leases of the round, since the eligibility of a node depends on it.
+    /// The longest TTL that any client uses for these locks. It is the same for all leases of the
+    /// round, since the eligibility of a node depends on it.
     max_ttl: Ttl,
-    /// Gets the first verdict; `None` afterwards.
+    /// Sends the first verdict to the holder that asked for this renewal. `None` afterwards.
     holder: Cell<Option<oneshot::Sender<Verdict>>>,
     votes: RefCell<HashMap<LeaseId, Votes>>,
     _open: Counted,
@@ -49,7 +50,7 @@ struct Votes {
 /// The state of a lease's key on one node.
 struct NodeAnswer {
     state: KeyState,
-    /// Why "ours" is no vote there.
+    /// Why the node's answer does not count as a vote, even if it has the lease's key.
     ineligible: Option<NodeError>,
 }
 
@@ -73,7 +74,7 @@ impl QuorumProtocol {
         }
     }
 
-    /// Sends renewals in batches. Returns the different longest TTLs of their locks.
+    /// Sends renewals in batches. Returns the distinct `max_ttl` values of their locks.
     async fn begin_rounds(
         self: &Rc<Self>,
         mut due: Vec<LeaseRenewal>,
@@ -83,7 +84,7 @@ impl QuorumProtocol {
         due.sort_by_cached_key(max_ttl);
         let mut max_ttls = Vec::new();
         for alike in due.chunk_by(|one, other| max_ttl(one) == max_ttl(other)) {
-            // Leases that were released during a pause have none.
+            // A lease that was released during a pause has no `max_ttl` any more.
             let Some(max_ttl) = alike.iter().find_map(max_ttl) else { continue };
             max_ttls.push(max_ttl);
             for batch in alike.chunks(MAX_IN_A_BATCH) {
@@ -112,7 +113,8 @@ impl QuorumProtocol {
                 if this.context.timers.timeout_at(end, answer).await.is_none() {
                     return;
                 }
-                // `Voters` has recorded the clock. Judging it logs a step.
+                // `Voters` has recorded the node's clock from the answer. `judge` logs any clock
+                // step.
                 for max_ttl in max_ttls.iter() {
                     _ = this.voters.judge(node, *max_ttl);
                 }
@@ -146,14 +148,14 @@ impl QuorumProtocol {
         verdict
     }
 
-    /// Counts one node's answer about one lease. "Ours" does not count yet if the node may have
-    /// forgotten another lease.
+    /// Counts one node's answer about one lease, and applies the verdict once it is certain. A node
+    /// that may have forgotten another lease does not count yet, even if it has this lease's key.
     fn count(self: &Rc<Self>, round: &RenewalRound, id: LeaseId, node: NodeId, answer: NodeAnswer) {
         let NodeAnswer { state, ineligible } = answer;
         let mut all_votes = round.votes.borrow_mut();
         let Some(votes) = all_votes.get_mut(&id) else { return };
         match &state {
-            // A holder gets the error of its own request, so that is not logged.
+            // Log only background renewals, since a holder gets the error of its own request.
             KeyState::Indeterminate(error) if round.purpose == Purpose::Renewal => {
                 self.leases.log_failed_renewal(id, error);
             }
@@ -245,7 +247,8 @@ impl Batch for RoundOnNode {
         let voters = &self.protocol.voters;
         let renewals: Vec<_> = batch.iter().map(|(_, renewal)| renewal.clone()).collect();
         let shortest = renewals.iter().map(|renewal| renewal.ttl).min();
-        // A check asks for the least TTL, which says nothing about the time that it may take.
+        // A check asks for the smallest TTL, which says nothing about how long its request may
+        // take.
         let shortest = shortest.filter(|_| self.round.purpose != Purpose::Check);
         let round_trip = voters.link(self.node).round_trip();
         let limit = shortest.map_or(MAX_LIMIT, |ttl| op_limit(round_trip, ttl));

@@ -32,7 +32,8 @@ impl QuorumLease {
 }
 
 impl QuorumProtocol {
-    /// Plans a check if this node needs one, unless an earlier one is planned.
+    /// Plans a check of the lease if `node` needs a repair or does not count yet, unless an earlier
+    /// check is planned. `when` chooses the time.
     pub(super) fn plan_check(
         &self,
         id: LeaseId,
@@ -69,8 +70,9 @@ impl QuorumProtocol {
         due.into_iter().filter_map(check).collect()
     }
 
-    /// The node may have missed renewals, or lost its keys. A check stands in for the renewal if
-    /// the holder renews by hand, or if one is still in flight.
+    /// Renews and checks the affected leases after a node has reconnected, since it may have missed
+    /// renewals or lost its keys. The check stands in for the renewal if the holder renews by hand,
+    /// or if a renewal is still in flight.
     pub(super) fn handle_new_connection(
         &self,
         node: NodeId,
@@ -160,8 +162,8 @@ impl QuorumProtocol {
         self.plan_check(id, node, CheckTimes::at_once);
     }
 
-    /// Raises the counter of a node that granted a smaller fencing token than the lease's. If the
-    /// lease is resumed by its token, the node then reports the right one.
+    /// Raises the last fencing token of a node that granted a smaller one than the lease's. If the
+    /// lease is resumed by its lock token, the node then reports the right fencing token.
     pub(super) fn raise_counter(&self, id: LeaseId, node: NodeId, granted: FencingToken) {
         let confirm = self.leases.with(id, |entry| {
             let fencing_token = entry.cell.fencing_token();
@@ -176,10 +178,12 @@ impl QuorumProtocol {
         let Some(confirm) = confirm.flatten() else { return };
         let limit = op_limit(self.voters.link(node).round_trip(), confirm.ttl);
         let answer = self.voters.ask(node, confirm, limit);
-        // Nothing depends on the answer: the release raises the counter too.
+        // Nothing depends on the answer, since the release also raises the node's last fencing
+        // token.
         task::spawn(async move { drop(answer.await) });
     }
 }
 
-/// A check that is due this soon joins a batch. Less than the shortest pause between checks.
+/// The longest time by which a check is sent early to join a batch. It is less than the shortest
+/// pause between checks.
 const MAX_AHEAD: Duration = Duration::from_millis(10);

@@ -49,7 +49,8 @@ pub(super) fn examine(
     let trial = key.clone().zip(trial).map(|(key, token)| ops::Release::new(key, token, policy));
     let proposal = Some(tenure_core::proposal(None, voters.wall_us()));
     let examine = |id| {
-        // Like an acquisition, a trial writes a missing marker, which starts the server's wait.
+        // Like an acquisition, a trial writes a missing marker, which starts the time for which the
+        // server is closed.
         let (probe, mode) = match &trial {
             Some(trial) => (ops::Probe::trial(trial, Ttl::MIN_TTL, proposal), MarkerMode::Check),
             None => (ops::Probe::CLOCK, MarkerMode::Peek),
@@ -81,7 +82,8 @@ pub(super) fn examine(
     judge_all(voters, max_ttl, task::all(examinations))
 }
 
-/// Reports the nodes as timed out that answer much later than a majority.
+/// Awaits the examinations. Nodes that answer much later than a majority are reported as failed,
+/// without waiting for them.
 async fn without_stragglers(
     protocol: Rc<QuorumProtocol>,
     examinations: Vec<impl Future<Output = Examination>>,
@@ -163,7 +165,7 @@ async fn end_trial(
 ) -> Result<Checked<()>, NodeError> {
     let expiry = clock::now() + Ttl::MIN;
     if answer.is_ok() {
-        // With a fencing token the release notifies waiters, so the trial tries that too.
+        // With a fencing token, the release notifies waiters, so the trial tests notifications too.
         let notifying = ops::Release { fencing_token: Some(FencingToken::MIN), ..release.clone() };
         answer = protocol.voters.ask(id, notifying, MAX_LIMIT).await.and(answer);
     }

@@ -142,7 +142,7 @@ async fn agreed(
     failed: &mut Vec<NodeError>,
     limit: Limit,
 ) -> Option<FencingToken> {
-    // Further rounds are for counters that were raised in the meantime.
+    // Further rounds are needed only if a node's fencing token was raised in the meantime.
     for _ in 0..=2 {
         let of_all = counters.iter().map(|(_, fencing_token)| *fencing_token);
         let fencing_token = tenure_core::agreeable(of_all, voters.quorum().needed())?;

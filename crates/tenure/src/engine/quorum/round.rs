@@ -120,7 +120,8 @@ impl<'a> Round<'a> {
         loop {
             while let Some((id, fencing_token)) = self.attempt.poll_confirm() {
                 if self.requests.get(id.0).is_some_and(NodeRequest::has_timed_out) {
-                    // The votes of the other nodes would block the lock for a second time limit.
+                    // Do not ask a node that has already timed out: the other nodes' votes would
+                    // block the lock for a second time limit.
                     self.attempt.handle_confirmed(clock::now(), id, None);
                     continue;
                 }
@@ -131,13 +132,13 @@ impl<'a> Round<'a> {
             let has_unreachable = self.requests.iter().any(|node| node.unreachable.is_some());
             let is_short = has_unreachable || matches!(outcome, Some(Outcome::Unknown { .. }));
             match outcome {
-                // Waiting a moment longer tells the error about missing servers which of them work.
+                // Wait a moment longer, so that the error can say which servers work.
                 Some(Outcome::Unknown { .. })
                     if self.open().count() > 0 && clock::now() < reconnect_deadline => {}
                 Some(Outcome::Acquired(fencing_token)) => {
                     return AttemptResult::Acquired(fencing_token);
                 }
-                // The missing votes show whether this is contention or an outage.
+                // Wait for the missing votes, which show whether this is contention or an outage.
                 Some(Outcome::Held(_)) if self.lacks_voters() && self.may_get_voters() => {}
                 Some(Outcome::Held(held)) => return self.held(held),
                 Some(Outcome::Unknown { .. } | Outcome::TooLate) => return self.unknown(),
@@ -229,7 +230,7 @@ impl<'a> Round<'a> {
         self.requests.iter().filter(is_open).filter(|node| node.unreachable.is_none())
     }
 
-    /// The result if too many nodes refused for a majority.
+    /// Returns the attempt's result when so many nodes have refused that no majority is possible.
     fn held(&self, held: Held) -> AttemptResult {
         let found = |node_state: &NodeState| match node_state.vote() {
             Some(Vote::Refused { held, .. }) if self.request.kind.refuses(held) => {
@@ -239,7 +240,8 @@ impl<'a> Round<'a> {
         };
         let mut found = self.attempt.node_states().iter().filter_map(found);
         let quorum = self.voters.quorum();
-        // It is not a lock only if no majority is possible without these nodes.
+        // Report "not a lock" only if so many nodes have such a value that no majority is possible
+        // without them.
         match found.nth(quorum.nodes() - quorum.needed()) {
             Some(found) => AttemptResult::NotALock(found),
             None if self.lacks_voters() => self.unknown(),
@@ -332,7 +334,7 @@ impl<'a> Round<'a> {
         }
     }
 
-    /// The vote on a ballot, and the node's error if there is one.
+    /// Converts a node's answer into its vote, and the node's error if there is one.
     fn read_ballot(&self, id: NodeId, ballot: Ballot) -> (Vote, Option<NodeError>) {
         let Ballot { answer, counter } = ballot;
         let error = counter.and_then(|it| self.voters.counter_error(id, it.last, it.wall_us));
@@ -361,8 +363,8 @@ impl<'a> Round<'a> {
     ) {
         let answer = self.record_eligibility(id, checked);
         let error = match &answer {
-            // If it refused another node's fencing token as too far ahead, the fault is with that
-            // node.
+            // If the node refused another node's fencing token as too far ahead, the fault is with
+            // that other node.
             Ok(Confirmation::Faulty(fault)) if *fault != FenceFault::Ahead => {
                 Some(self.voters.of_fault(id, *fault, &self.request.key))
             }
@@ -377,7 +379,8 @@ impl<'a> Round<'a> {
         }
     }
 
-    /// Stops waiting for matching nodes that were unreachable before.
+    /// Stops waiting for the nodes that were unreachable before the attempt, and that `is_one`
+    /// selects.
     fn skip_unreachable(&mut self, is_one: impl Fn(NodeId) -> bool) {
         for (id, node) in (0..).map(NodeId).zip(&mut self.requests) {
             if let Some(error) = node.unreachable.take_if(|_| is_one(id)) {
@@ -387,7 +390,8 @@ impl<'a> Round<'a> {
         }
     }
 
-    /// The next node that may have, or still get, something of a failed attempt.
+    /// Returns the next node that needs an undo of the failed attempt, because it may have the key
+    /// or may still receive the request.
     pub(super) fn poll_undo(&mut self) -> Option<(NodeId, PendingCleanup)> {
         while let Some(id) = self.attempt.poll_undo() {
             let node = self.requests.get(id.0)?;
@@ -452,5 +456,6 @@ impl<'a> Round<'a> {
     }
 }
 
-/// The votes of healthy nodes in one data centre arrive within this time of each other.
+/// The shortest wait for the remaining votes after a split vote. The votes of healthy nodes in one
+/// data centre arrive within this time of each other.
 const MIN_GRACE: Duration = Duration::from_millis(2);

@@ -31,11 +31,12 @@ use crate::{
 pub(super) struct Releases {
     timers: Rc<Timers>,
     status: Arc<EngineStatus>,
-    /// Releases without which a lock may stay blocked.
+    /// Counts the unanswered releases without which a lock may stay blocked.
     unanswered: OpenCount,
     /// Releases at single nodes of a quorum, whether or not a majority has confirmed them.
     at_voters: OpenCount,
-    /// Releases that failed at the last try and will be repeated.
+    /// Counts the releases and records that may still have to be sent, such as a failed release
+    /// that will be repeated.
     retrying: OpenCount,
 }
 
@@ -66,14 +67,16 @@ impl<R: Recipient> PendingRelease<R> {
         self.recipient.ask(self.release.clone(), MAX_LIMIT)
     }
 
-    /// The same for a repetition. Without more time, a slow server would get one after another.
+    /// Like `send`, for a repetition. The time limit grows with the server's delay, or else a slow
+    /// server would get one repetition after another.
     fn send_again(&self) -> PendingAnswer<ops::Release> {
         let backlog = self.link().backlog(&self.release.key);
         let more = if backlog.is_silent { Duration::ZERO } else { 4 * backlog.delay };
         self.recipient.ask(self.release.clone(), MAX_LIMIT + more)
     }
 
-    /// The same for the first request, which alone reports the timeouts.
+    /// Like `send`, for the first request. Only this request carries the report of callers'
+    /// timeouts.
     pub(super) fn send_first(&mut self) -> PendingAnswer<ops::Release> {
         let answer = self.send();
         self.release.timeouts = None;
@@ -109,8 +112,8 @@ impl Releases {
         ReleaseInProgress { _delays_close: self.at_voters.begin(), _delays_exit }
     }
 
-    /// Also counts such a release until a majority has confirmed it, so that closing the client fails
-    /// without its answer.
+    /// Counts a release at one node of a quorum as unconfirmed, so that closing the client fails
+    /// without its answer. The caller drops the count once a majority has confirmed the release.
     pub(super) fn begin_unconfirmed(&self) -> Counted {
         self.unanswered.begin()
     }
@@ -120,7 +123,7 @@ impl Releases {
         self.retrying.begin()
     }
 
-    /// Whether a failed release still has to be repeated.
+    /// Whether a release or a record may still have to be sent, or sent again.
     pub(super) fn is_retrying(&self) -> bool {
         self.retrying.get() > 0
     }
@@ -172,8 +175,8 @@ impl Releases {
         }
     }
 
-    /// The same for a token whose request for the key may still arrive. If it is answered, call
-    /// [`Releases::outlast_old_connections`].
+    /// Like `until_answered`, for an undo: the token's request for the key may still arrive. If the
+    /// undo is answered, call [`Releases::outlast_old_connections`].
     pub(super) async fn until_undone(
         &self,
         pending: &mut PendingRelease<impl Recipient>,
@@ -184,8 +187,8 @@ impl Releases {
         self.until_answered(pending, first).await
     }
 
-    /// Repeats an undo once more if a broken connection may still deliver the attempt. It may have
-    /// broken unnoticed, after the attempt was given up.
+    /// Repeats an undo once more if a broken connection may still deliver the attempt. The
+    /// connection may have broken unnoticed, after the attempt was given up.
     pub(super) async fn outlast_old_connections(
         &self,
         pending: &mut PendingRelease<impl Recipient>,
@@ -217,8 +220,8 @@ pub(super) fn release_of(entry: &LeaseEntry<impl LeaseDetails>) -> ops::Release 
     ops::Release { cool_down: cool_down(entry), ..release }
 }
 
-/// The token that keeps a lock until its minimum hold is over, and that time. `None` if it is over,
-/// or if the lease is lost.
+/// Returns a placeholder token that keeps the lock until its minimum hold is over, and the end of
+/// that hold. Returns `None` if no minimum hold remains, or if the lease is lost.
 fn cool_down(entry: &LeaseEntry<impl LeaseDetails>) -> Option<(Token, Timestamp)> {
     let until = entry.cell.min_hold_end()?;
     if until <= clock::now() || entry.cell.loss().is_some() {
@@ -230,7 +233,7 @@ fn cool_down(entry: &LeaseEntry<impl LeaseDetails>) -> Option<(Token, Timestamp)
     Some((wire::token(random::token().ok()?, &label), until))
 }
 
-/// When to repeat an undo, in case the attempt arrived after it.
+/// How long to wait before repeating an undo, in case the attempt arrived after the first undo.
 const LATE_RETRY: Duration = Duration::from_secs(1);
 
 pub(super) const MIN_PAUSE: Duration = Duration::from_millis(20);

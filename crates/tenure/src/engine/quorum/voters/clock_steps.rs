@@ -19,7 +19,7 @@ use tenure_core::{Drift, MarkerCheck, Timestamp, Ttl};
 /// happen.
 #[derive(Debug, Default)]
 pub(super) struct WallClock {
-    /// Oldest first, and sparser with age.
+    /// The readings of the clock, oldest first. Older ones are further apart.
     readings: Vec<ClockReading>,
     /// The last movement that was logged, and the end of the ineligibility that it caused.
     logged: Option<(Duration, Timestamp)>,
@@ -42,7 +42,7 @@ struct ClockReading {
 /// A movement of the wall clock that makes the server ineligible.
 #[derive(Debug)]
 pub(super) struct ClockStep {
-    /// When it was noticed.
+    /// When the movement was noticed.
     pub(super) seen: Timestamp,
     /// When all keys that were set before the movement have expired.
     pub(super) until: Timestamp,
@@ -69,13 +69,14 @@ impl WallClock {
         }
     }
 
-    /// Another server instance answers, perhaps on another host. Earlier movements still affect its
-    /// keys.
+    /// Stops comparing new readings with the earlier ones, because another server instance answers,
+    /// perhaps on another host. Earlier movements still affect its keys.
     pub(super) fn forget(&mut self) {
         self.readings.iter_mut().for_each(|reading| reading.is_of_this_run = false);
     }
 
-    /// The last movement that matters at `now`, if no client uses a longer TTL than `longest`.
+    /// Returns the last clock movement that still makes the server ineligible at `now`, for a lock
+    /// whose longest TTL is `longest`.
     pub(super) fn stepped(&mut self, now: Timestamp, longest: Ttl) -> Option<ClockStep> {
         let allowed = Drift::of(longest).get();
         let nexts = self.readings.iter().skip(1);

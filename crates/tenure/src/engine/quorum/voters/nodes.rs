@@ -32,7 +32,7 @@ pub(in crate::engine::quorum) struct Voters {
     records: RefCell<Vec<VoterRecord>>,
 }
 
-/// One of them, as the recipient of requests.
+/// One node of a quorum, as the recipient of requests.
 pub(in crate::engine::quorum) struct Voter {
     voters: Rc<Voters>,
     id: NodeId,
@@ -54,8 +54,8 @@ pub(in crate::engine::quorum) struct Checked<A> {
     pub(in crate::engine::quorum) answer: A,
     /// Whether this request opened the node's marker for an operator.
     pub(in crate::engine::quorum) is_opened: bool,
-    /// Why the answer is not a vote, if it concerns our own key. What it says about another holder
-    /// is true in any case.
+    /// Why the answer does not count as a vote for this client's own key. What it says about
+    /// another holder is true in any case.
     pub(in crate::engine::quorum) ineligible: Option<NodeError>,
 }
 
@@ -101,7 +101,8 @@ impl Voters {
         Voter { voters: Rc::clone(self), id }
     }
 
-    /// A node that votes is one server, so it has one link for all locks.
+    /// Returns the link to a node's server. A node of a quorum is a single server, so it has one
+    /// link for all locks.
     pub(in crate::engine::quorum) fn link(&self, id: NodeId) -> Rc<dyn Link> {
         Rc::clone(self.get(id)).link(None)
     }
@@ -172,7 +173,7 @@ impl Voters {
         answers: Vec<Result<A, NodeError>>,
     ) -> NodeErrors {
         let errors = NodeErrors::of(answers.into_iter().filter_map(Result::err));
-        // The answers of all nodes are always enough, so there is an error.
+        // If all nodes had answered, there would be a result, so at least one error exists.
         errors.unwrap_or_else(|| self.error(NodeId(0), NodeErrorKind::Protocol).into())
     }
 
@@ -216,7 +217,7 @@ impl Voters {
         })
     }
 
-    /// Asks a node's record whether something counts.
+    /// Runs the check `counts` on a node's record, and returns its result.
     fn record(
         &self,
         id: NodeId,
@@ -319,7 +320,7 @@ impl Voters {
         self.record(id, |record| record.judge(clock::now(), longest))
     }
 
-    /// The same for a node whose marker was just checked.
+    /// Like `judge`, but also takes the result of the node's marker check into account.
     pub(in crate::engine::quorum) fn judge_checked(
         &self,
         id: NodeId,

@@ -20,14 +20,15 @@ use crate::{
 #[derive(Debug)]
 pub(super) struct VoterRecord {
     name: Arc<str>,
-    /// A node that votes beside others has only this one.
+    /// The link to the node's server. A node of a quorum has only one.
     link: Rc<dyn Link>,
     /// The database that is selected on the node.
     database: u32,
     /// Whether the node keeps its keys over a restart, as its address says.
     is_durable: bool,
     instance: Option<Rc<ServerInstance>>,
-    /// The other node whose server this one is a second address of.
+    /// The name of another node that leads to the same server, if this node is a second address of
+    /// it.
     same_as: Option<Arc<str>>,
     pub(super) clock: WallClock,
     logged: LoggedStates,
@@ -36,13 +37,13 @@ pub(super) struct VoterRecord {
 /// The warnings that were logged for the current state.
 #[derive(Debug, Default)]
 struct LoggedStates {
-    /// The server is closed for locks with this TTL.
+    /// The longest TTL of the lock for which the server was last found closed.
     closed: Option<Ttl>,
-    /// The server hides its run id.
+    /// Whether it was logged that the server hides its run id.
     hidden: bool,
-    /// The server is a replica.
+    /// Whether it was logged that the server is a replica.
     not_primary: bool,
-    /// The last fencing token is far ahead of the server's clock.
+    /// Whether it was logged that the last fencing token is far ahead of the server's clock.
     number_ahead: bool,
 }
 
@@ -117,14 +118,16 @@ impl VoterRecord {
         self.logged.not_primary = is_replica;
     }
 
-    /// Whether the node's answers count at all.
+    /// Fails if the node is a second address of another node's server, so that none of its answers
+    /// count.
     pub(super) fn is_counted(&self) -> Result<(), NodeError> {
         let Some(other) = &self.same_as else { return Ok(()) };
         let error = self.error(NodeErrorKind::SameServer);
         Err(error.with_source(format!("it is the same server as {other}")))
     }
 
-    /// Whether the node's grant counts as a vote at `now`.
+    /// Fails if the node's grant does not count as a vote at `now`, because it is a second address
+    /// or its clock has stepped.
     pub(super) fn judge(&mut self, now: Timestamp, longest: Ttl) -> Result<(), NodeError> {
         self.is_counted()?;
         let Some(step) = self.clock.stepped(now, longest) else { return Ok(()) };
@@ -145,7 +148,7 @@ impl VoterRecord {
     pub(super) fn check(&self, longest: Ttl, mode: MarkerMode) -> MarkerCheck {
         let span = MarkerCheck::span(longest).as_millis();
         MarkerCheck {
-            // Far above every time that a clock can show.
+            // The cap is far above every time that a clock can show.
             span_ms: u64::try_from(span).unwrap_or(u64::MAX).min(Ttl::MAX_MS - 1),
             client_ms: local::node_time().wall_us / 1_000,
             database: self.database.into(),
@@ -154,7 +157,7 @@ impl VoterRecord {
         }
     }
 
-    /// Records the result of the node's marker check.
+    /// Records the result of the node's marker check. Fails with the reason if the node is closed.
     pub(super) fn marked(
         &mut self,
         longest: Ttl,
@@ -186,8 +189,8 @@ impl VoterRecord {
         Err(self.error(NodeErrorKind::Restarted).with_source(why).eligible_in(left))
     }
 
-    /// The error if the node's last fencing token is far ahead of its clock. Logged each time this
-    /// state begins.
+    /// Returns an error if the node's last fencing token is far ahead of its clock. Logs a warning
+    /// each time this state begins.
     pub(super) fn counter_error(
         &mut self,
         last: Option<FencingToken>,
@@ -254,7 +257,8 @@ fn closure_in_words(cause: MarkerCause, left: Duration, longest: Ttl) -> String 
     let remark = if left > MarkerCheck::span(longest) {
         " (its marker records a longer TTL than this lock's)"
     } else if left == MarkerCheck::span(longest) {
-        // An inspection writes no marker, and so starts no wait.
+        // An inspection writes no marker, so the time for which the server is closed may not have
+        // begun.
         " (counted from the first attempt to lock, such as `tenure ping`)"
     } else {
         ""
