@@ -64,7 +64,8 @@ impl From<FencingToken> for u64 {
     }
 }
 
-/// For signed database columns. Exact: no fencing token exceeds 2^53 - 1.
+/// Converts the fencing token for a signed database column. This is exact, since no fencing token
+/// exceeds 2^53 - 1.
 impl From<FencingToken> for i64 {
     fn from(fencing_token: FencingToken) -> Self {
         fencing_token.0.cast_signed()
@@ -101,7 +102,7 @@ pub enum FenceFault {
     /// The queue key, not the fence key, holds a value that is not a sorted set.
     #[error("the queue key holds a value of another type")]
     Queue,
-    /// Something else than the record of a run stands at a record's key.
+    /// The key of a job's record holds something other than the record of a run.
     #[error("the key of a run's record holds something else")]
     Record,
 }
@@ -154,11 +155,11 @@ pub fn is_far_ahead(fencing_token: FencingToken, last: Option<FencingToken>, wal
     fencing_token.get() > from.saturating_add(MAX_CLOCK_DISTANCE.as_micros() as u64)
 }
 
-/// The fencing token that `needed` nodes can agree on, given the fencing tokens of their grants:
-/// the largest that is not far ahead of the smallest one that `needed` nodes can have. `None` if
-/// there are fewer grants.
+/// Chooses the fencing token that `needed` nodes are asked to agree on, given those of their
+/// grants. It is the largest one that is not far ahead of the `needed`-th smallest. `None` if there
+/// are fewer than `needed` grants.
 ///
-/// It is never below a fencing token that `needed` nodes already had.
+/// The result is never below a fencing token that `needed` nodes already had.
 #[must_use]
 pub fn agreeable(
     fencing_tokens: impl Iterator<Item = FencingToken>,

@@ -19,7 +19,7 @@ impl HolderLabel {
     /// The maximum length, in bytes of UTF-8.
     pub const MAX_BYTES: usize = 64;
 
-    /// The maximum length in a token, where a byte may take three.
+    /// The maximum length after percent-encoding, which may turn one byte into three.
     pub(crate) const MAX_ENCODED: usize = 3 * Self::MAX_BYTES;
 
     /// Creates a label. It may be empty.
@@ -48,7 +48,7 @@ impl HolderLabel {
     }
 
     /// The percent-encoded label, as stored in a token.
-    // Public since the first release.
+    // Hidden, but it stays public because the first release exported it.
     #[doc(hidden)]
     #[must_use]
     pub fn encoded(&self) -> &str {
@@ -159,7 +159,7 @@ impl Holder {
     /// Reads the holder from the value at a lock's key.
     ///
     /// A token of ours is 32 hex digits, `@`, and a label without spaces; anything else is foreign.
-    // Public since the first release.
+    // Hidden, but it stays public because the first release exported it.
     #[doc(hidden)]
     #[must_use]
     pub fn from_value(value: &[u8]) -> Self {
@@ -215,10 +215,12 @@ impl fmt::Display for Holder {
     }
 }
 
-/// Enough of a foreign value to recognise it; the longest known token has 60 bytes.
+/// How many characters of a foreign value are displayed. That is enough to recognise it: the
+/// longest known lock token of another library has 60 bytes.
 const MAX_OF_VALUE: usize = 80;
 
-/// More than any type name needs: modules use names of nine letters.
+/// How many characters of a type name are displayed. No name needs as many: the types of Redis
+/// modules have names of nine letters.
 const MAX_OF_TYPE: usize = 40;
 
 /// A lock that another client holds.

@@ -15,7 +15,8 @@ use crate::{FenceFault, FencingToken, Held, Holder, Share, Ticket};
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Shares {
-    /// The first [`Shares::MAX_LISTED`] of them, in the order in which they end.
+    /// The holders of the first [`Shares::MAX_LISTED`] shares, in the order in which the shares
+    /// end.
     pub holders: Vec<ShareHolder>,
     /// The number of shares.
     pub count: u64,
@@ -39,11 +40,11 @@ impl Shares {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ShareHolder {
-    /// Its label.
+    /// The holder's label.
     pub holder: Holder,
-    /// Its terms.
+    /// The permits that the share takes, and its limit.
     pub share: Share,
-    /// When it ends unless it is renewed.
+    /// The time until the share ends, unless it is renewed.
     pub ttl_left: Duration,
 }
 
@@ -65,14 +66,14 @@ pub struct Waiter {
     /// The server's clock when the waiter joined, in microseconds, less its head start under
     /// overload.
     pub ticket: Ticket,
-    /// What it waits for, unless that is the whole lock.
+    /// The share that the waiter wants; `None` if it wants the exclusive lock.
     pub share: Option<Share>,
-    /// Whether the ticket may have a head start, so that it is not the time of the arrival.
+    /// Whether the ticket may include a random head start, and so is not the waiter's arrival time.
     pub(crate) is_drawn: bool,
 }
 
 impl Waiter {
-    /// The waiter with this member of the queue.
+    /// Parses a waiter from its member in the queue's sorted set.
     pub(crate) fn of_member(member: &[u8], ticket: Ticket, is_drawn: bool) -> Self {
         let token = member.split(|&b| b == b' ').next().unwrap_or_default();
         let share = std::str::from_utf8(token).ok().and_then(|token| Share::split(token).1);
@@ -121,12 +122,12 @@ pub struct Inspection {
     pub shares: Option<Shares>,
     /// The fencing token of the last grant, if the fence key exists and is valid.
     pub last_number: Option<FencingToken>,
-    /// Why a free lock cannot be acquired.
+    /// Why the lock cannot be granted even when it is free, if one of its derived keys is unusable.
     pub fault: Option<FenceFault>,
     /// The first [`Inspection::MAX_WAITERS`] waiters, in order.
     pub waiters: Vec<Waiter>,
-    /// The number of waiters in the server's queue, where a client with over eight callers has only a
-    /// few. `None` with several servers, which have no queue.
+    /// The number of waiters in the server's queue. A client with over eight callers puts only a
+    /// few of them there. `None` with several servers, which have no queue.
     pub waiting: Option<u64>,
     /// The server's wall clock, in microseconds since the epoch; ages are computed from it.
     pub(crate) wall_us: u64,
@@ -175,13 +176,14 @@ impl Inspection {
     }
 }
 
-/// How long ago a server drew a fencing token from its clock; `None` if it is not a time.
+/// Returns the age of a fencing token or ticket that a server took from its clock at `drawn_us`.
+/// `None` if the value is not a plausible time.
 pub(crate) fn age(drawn_us: u64, wall_us: u64) -> Option<Duration> {
     let age = wall_us.checked_sub(drawn_us).map(Duration::from_micros);
     age.filter(|age| *age < MAX_HOLD)
 }
 
-/// A fencing token that is older than this did not come from a clock.
+/// The largest plausible age. A value that seems older did not come from a clock.
 const MAX_HOLD: Duration = Duration::from_secs(365 * 86_400);
 
 #[cfg(test)]

@@ -47,17 +47,18 @@ impl JitterWindow {
     }
 }
 
-/// On one host a round of votes takes less than 1 ms. With this window a single waiter pauses for 4
-/// ms on average, and sixteen waiters are half a millisecond apart.
+/// The shortest window. On one host a round of votes takes less than 1 ms. With this window a
+/// single waiter pauses for 4 ms on average, and sixteen waiters are half a millisecond apart.
 const MIN: Duration = Duration::from_millis(8);
 
-/// With slower rounds, two random attempts are usually at least one round apart.
+/// The length of the window in rounds of votes, where rounds are slow. Two random attempts are then
+/// usually at least one round apart.
 const ROUNDS: u32 = 4;
 
 /// Upper limit for the measured round, so that one slow node does not widen the window.
 const MAX_ROUND: Duration = Duration::from_millis(50);
 
-/// Limits the minimum window to an eighth of a second.
+/// How often the window may double. The shortest window then grows to an eighth of a second.
 const MAX_SPLITS: u32 = 4;
 
 #[cfg(test)]

@@ -21,8 +21,8 @@ impl RecordName {
         Self(format!("every.{}", length.as_millis()).into())
     }
 
-    /// The record of the last run by a calendar. All calendars share it, so that clients that
-    /// disagree find out.
+    /// The record of the last run on a cron schedule. All schedules share this name, so clients
+    /// with different schedules detect the mismatch.
     #[must_use]
     pub fn cron() -> Self {
         Self("cron".into())
@@ -51,8 +51,8 @@ impl RecordName {
 pub struct JobRecord {
     /// The fencing token of the lease that the job ran under.
     pub number: FencingToken,
-    /// The period, counted from the epoch; its scheduled time in Unix seconds if it has a calendar;
-    /// zero if a user has named it.
+    /// The period of the run: its index since the epoch, its scheduled time in Unix seconds for a
+    /// cron schedule, or zero for a period that the user has named.
     pub period: u64,
     /// The number of attempts in this period, including this one.
     pub attempt: u32,
@@ -60,11 +60,11 @@ pub struct JobRecord {
     pub state: JobState,
     /// Who ran it.
     pub holder: HolderLabel,
-    /// The calendar, only under [`RecordName::cron`].
+    /// The cron schedule of the run. It is stored only under [`RecordName::cron`].
     pub calendar: Option<Arc<RecordedCalendar>>,
 }
 
-/// The calendar by which a job ran.
+/// The cron schedule on which a job ran.
 #[non_exhaustive]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecordedCalendar {
@@ -78,14 +78,14 @@ pub struct RecordedCalendar {
 }
 
 impl RecordedCalendar {
-    /// Creates the calendar of a run whose period ends at this time.
+    /// Creates the recorded schedule of a run whose period ends at `ends_us`.
     #[must_use]
     pub fn new(expression: &str, zone: &str, ends_us: u64) -> Self {
         Self { expression: expression.to_owned(), zone: zone.to_owned(), ends_us }
     }
 
-    /// Whether the run's period has not ended at this time. A call that began then must not run the
-    /// job by another calendar.
+    /// Whether the run's period has not ended at `wall_us`. A call that began then must not run the
+    /// job on another schedule.
     #[must_use]
     pub const fn lasts_at(&self, wall_us: u64) -> bool {
         wall_us < self.ends_us
@@ -98,7 +98,7 @@ impl RecordedCalendar {
     }
 }
 
-/// Shows the calendar to people.
+/// Shows the schedule to people.
 impl fmt::Display for RecordedCalendar {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "'{}' in {}", Shown::new(&self.expression), Shown::new(&self.zone))
@@ -116,14 +116,14 @@ impl fmt::Display for RecordedCalendar {
 #[non_exhaustive]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum JobState {
-    /// It has begun. If the lock is free, the client has died or lost the lock.
+    /// The run has begun. If the lock is free, the client has died or lost the lock.
     Started,
-    /// It succeeded.
+    /// The run succeeded.
     Succeeded {
         /// How long it ran.
         took: Duration,
     },
-    /// It failed.
+    /// The run failed.
     Failed {
         /// How long it ran.
         took: Duration,
@@ -154,8 +154,9 @@ impl JobRecord {
         }
     }
 
-    /// The record as it is kept under [`RecordName::last`]. Clients that know no calendars read it
-    /// there, and refuse a record with more words.
+    /// Returns the record without its cron schedule, as it is kept under [`RecordName::last`].
+    /// Clients that do not support cron schedules read it there, and reject a record with extra
+    /// fields.
     #[must_use]
     pub fn without_calendar(&self) -> Self {
         Self { calendar: None, ..self.clone() }
@@ -258,7 +259,7 @@ impl JobTurn {
 }
 
 /// Formats the record for storage: fencing token, period, attempt, state, milliseconds, exit code
-/// and label, separated by spaces. A calendar adds the end of the period, the zone and the
+/// and label, separated by spaces. A cron schedule adds the end of the period, the zone and the
 /// expression.
 impl fmt::Display for JobRecord {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -16,7 +16,8 @@ pub const RESERVED_SUFFIXES: [&str; 6] = [
     ":tenure.shares",
 ];
 
-/// How the suffixes of records and of the receipts of commits begin. A lock key must not contain it.
+/// The beginnings of the key suffixes of job records and commit receipts. A lock key must not
+/// contain any of them.
 const RESERVED_PARTS: [&str; 4] =
     [":tenure:run.", ":tenure.run.", ":tenure:commit.", ":tenure.commit."];
 
@@ -72,12 +73,14 @@ impl LockKey {
         Ok(Self(key.into()))
     }
 
-    /// The key of a row in a store: that of a lock, or that of the record of a run.
+    /// Creates the key of a row in a store. Unlike `LockKey::new`, it also accepts the key of a
+    /// job's record.
     pub(crate) fn of_row(key: &[u8]) -> Result<Self, KeyError> {
         reserved_part(key).map_or_else(|| Self::new(key), |_| Ok(Self(key.into())))
     }
 
-    /// The lock that has this key as its fence key, its queue, its shares or its last run.
+    /// Returns the lock from which `key` is derived, if `key` is that of a fence, a queue, shares
+    /// or the record of the last run.
     pub(crate) fn of_derived(key: &[u8]) -> Option<Self> {
         [Self::FENCE, Self::QUEUE, Self::SHARES, "run.last"].into_iter().find_map(|part| {
             let rest = key.strip_suffix(part.as_bytes())?;
@@ -94,7 +97,7 @@ impl LockKey {
     }
 
     /// The key of this lock's fencing counter, in the same Cluster slot if possible.
-    // Public since the first release.
+    // Hidden, but it stays public because the first release exported it.
     #[doc(hidden)]
     #[must_use]
     pub fn fence(&self) -> Vec<u8> {
@@ -102,7 +105,7 @@ impl LockKey {
     }
 
     /// The key of this lock's wait queue, in the same Cluster slot if possible.
-    // Public since the first release.
+    // Hidden, but it stays public because the first release exported it.
     #[doc(hidden)]
     #[must_use]
     pub fn queue(&self) -> Vec<u8> {
@@ -110,7 +113,7 @@ impl LockKey {
     }
 
     /// Whether the derived keys are in this key's Cluster slot.
-    // Public since the first release.
+    // Hidden, but it stays public because the first release exported it.
     #[doc(hidden)]
     #[must_use]
     pub fn has_slot_mates(&self) -> bool {
@@ -127,7 +130,8 @@ impl LockKey {
         Self(self.derived(&format!("run.{}", name.as_str())).concat().into())
     }
 
-    /// The slices of `key:tenure:part` when the key has a hash tag, else `{key}:tenure.part`.
+    /// Returns a derived key as slices to concatenate: `key:tenure:part` if the key has a hash tag,
+    /// else `{key}:tenure.part`.
     ///
     /// The two forms have different separators, so `foo` and `{foo}` never share a derived key. A
     /// few keys, such as `a}b`, have no derived key in their slot: Cluster hashes the whole key,

@@ -30,7 +30,7 @@ impl KeyPattern {
     ///
     /// # Errors
     ///
-    /// What is wrong with it, and what to write instead.
+    /// A message that says what is wrong with the glob, and what to write instead.
     pub fn new(prefix: &[u8], glob: &[u8]) -> Result<Self, &'static str> {
         if glob.is_empty() {
             return Err("it is empty; `*` matches every key");
@@ -58,7 +58,8 @@ impl KeyPattern {
         name.is_some_and(|name| !name.is_empty() && self.matches_name(name))
     }
 
-    /// After a mismatch, only the last star takes another byte, so the time is never exponential.
+    /// Whether `name` matches the glob. After a mismatch only the last `*` backtracks, so the time
+    /// is never exponential.
     fn matches_name(&self, mut name: &[u8]) -> bool {
         let mut parts = self.parts.as_slice();
         let mut last_star = None;
@@ -83,11 +84,11 @@ impl KeyPattern {
         }
     }
 
-    /// A pattern for `SCAN` that finds at least the derived keys of all matching locks, and on
-    /// request their own keys.
+    /// Returns a pattern for `SCAN` that finds at least the derived keys of all matching locks.
+    /// With `with_own_keys`, it finds the locks' own keys too.
     ///
-    /// It has only the longest piece between two stars, since a server may take exponential time
-    /// for many stars.
+    /// The pattern keeps only the longest piece between two stars, since a server may take
+    /// exponential time for many stars.
     #[must_use]
     pub fn for_scan(&self, with_own_keys: bool) -> Vec<u8> {
         let prefix = self.prefix.iter().copied().map(GlobPart::Byte);

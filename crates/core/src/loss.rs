@@ -93,7 +93,7 @@ impl fmt::Display for LossReason {
     }
 }
 
-/// A span in which this process should have run and did not.
+/// An interval in which this process should have run and did not.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_structs, reason = "a span of time")]
 pub struct Pause {

@@ -12,7 +12,7 @@ use crate::{
 ///
 /// If the token of an acquisition, a resumption, a renewal or a release has the terms of a
 /// [`Share`](crate::Share), the op concerns that share. It then has no proposal, fencing token or
-/// cool-down. A renewal with a share has only shares, all of one lock.
+/// cool-down. A renewal that includes a share must contain only shares, all of one lock.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_enums, reason = "every node must carry out every op")]
 pub enum Op {
@@ -31,11 +31,12 @@ pub enum Op {
         /// With several nodes: the fencing token that all of them should grant. The node then
         /// answers with [`Reply::Voted`](crate::Reply::Voted).
         proposal: Option<FencingToken>,
-        /// How the caller waits, if it does.
+        /// The caller's queue entry and position, if it waits for the lock.
         waiter_info: Option<WaiterInfo>,
     },
-    /// Raise the node's last fencing token to this one if this token holds the lock, so that nodes
-    /// which numbered an attempt differently agree. Creates no lock, and does not change its TTL.
+    /// If this lock token holds the lock, raise the node's last fencing token to the given one, so
+    /// that nodes which granted an attempt different fencing tokens agree. Creates no lock, and
+    /// does not change its TTL.
     Confirm(Confirm),
     /// Raise the TTL of each lease that its token still holds. Never lowers a TTL, never creates a
     /// key.
@@ -49,15 +50,16 @@ pub enum Op {
         token: Token,
         /// The settings of the caller's lock.
         policy: Policy,
-        /// The places that the token may have in the queue.
+        /// The entries that the token may have in the queue.
         entries: Vec<Entry>,
         /// Leave a tombstone, so that a late command under this token does nothing.
         leave_tombstone: bool,
         /// If the token holds the lock, keep the lock for a while instead of handing it over.
         cool_down: Option<CoolDown>,
-        /// With several nodes, if the token had the lock: the fencing token of the lease. If the
-        /// token holds the lock, raise the node's last fencing token to this one first, so that all
-        /// nodes agree on the next. After the release, notify the waiters on the lock's channel.
+        /// The lease's fencing token, given only with several nodes and if the lock token had
+        /// acquired the lock. If the lock token still holds the lock, first raise the node's last
+        /// fencing token to this value, so that all nodes agree on the next. After the release,
+        /// notify the waiters on the lock's channel.
         fencing_token: Option<FencingToken>,
         /// The callers of this client whose time has run out since its last report.
         timeouts: Option<Timeouts>,
@@ -193,7 +195,7 @@ impl Op {
         }
     }
 
-    /// The settings that the op brings; the defaults if it needs none.
+    /// The lock settings that the op carries; the defaults if it needs none.
     #[must_use]
     pub fn policy(&self) -> Policy {
         match self.unchecked() {
@@ -290,9 +292,9 @@ pub struct WriteRecord {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_structs, reason = "every node must obey every field")]
 pub struct TouchReceipt {
-    /// The lock beside which the receipt is.
+    /// The lock from whose key the receipt's key is derived.
     pub key: LockKey,
-    /// The commit's random number.
+    /// The commit's random id.
     pub id: u64,
     /// The receipt's TTL afterwards.
     pub ttl: Ttl,
@@ -308,8 +310,8 @@ pub struct RenewRequest {
     pub token: Token,
     /// The minimum TTL afterwards.
     pub ttl: Ttl,
-    /// If given, the fence key is made to outlive that TTL by so much. Most renewals leave it
-    /// alone, which saves a key and two commands.
+    /// If given, the fence key's TTL is raised to outlive `ttl` by this retention. Most renewals
+    /// leave the fence key alone, which saves a key and two commands.
     pub retention: Option<Retention>,
 }
 
@@ -317,7 +319,8 @@ pub struct RenewRequest {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_structs, reason = "a cool-down is these two things")]
 pub struct CoolDown {
-    /// Keeps the lock under this token. Nobody holds it, but its label is shown.
+    /// The placeholder token that the lock's key holds meanwhile. No client owns it, but its label
+    /// is shown.
     pub token: Token,
     /// How long, in milliseconds.
     pub ms: u64,
@@ -331,6 +334,6 @@ pub struct Poll {
     pub key: LockKey,
     /// The token that waits for the lock.
     pub token: Token,
-    /// The waiter's place in the queue.
+    /// The waiter's entry in the queue.
     pub entry: Entry,
 }

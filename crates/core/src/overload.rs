@@ -1,67 +1,75 @@
 //! The order of waiters under overload.
 //!
-//! When waiters time out, a FIFO queue always serves the one closest to its deadline. So once that
-//! wastes the lock, each newcomer draws a [`head_start`], unless it can wait long. Exclusion and
-//! fencing do not depend on it.
+//! When waiters time out, a FIFO queue always serves the one closest to its deadline, whose time
+//! then runs out while it holds the lock. Once grants are wasted in this way, each new waiter draws
+//! a random [`head_start`], unless it can wait long. Exclusion and fencing do not depend on this
+//! order.
 
 use std::time::Duration;
 
 use crate::Token;
 
-/// The count in the report of a crowd whose callers mostly time out. It begins an overload.
+/// The count of timeouts that a client reports when it has many callers for one lock (a *crowd*)
+/// and most of them time out. Such a report begins an overload.
 pub const CROWD_TIMEOUTS: u32 = 8;
 
-/// The largest mean of a head start, and the longest that one report prolongs an overload.
+/// The upper limit of the mean head start (the *spread*), and the longest time by which one report
+/// prolongs an overload.
 pub const MAX_SPREAD: Duration = Duration::from_secs(5);
 
-/// The first digits of a token that neither draws nor is moved by a draw.
+/// The first hex digits of the lock token of a caller that can wait long. Such a caller draws no
+/// head start, and another caller's draw does not change its ticket.
 pub(crate) const PATIENT: &str = "ffff";
 
 /// A report of callers whose time has run out while they waited for a lock or held it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_structs, reason = "a report is these two things")]
 pub struct Timeouts {
-    /// [`CROWD_TIMEOUTS`] or more for a crowd. Less for the reporting caller alone, which counts as a wasted
-    /// grant if that caller has the lock. A report of none is ignored.
+    /// [`CROWD_TIMEOUTS`] or more if most of a client's many callers time out. A lower count
+    /// concerns only the reporting caller, and counts as a wasted grant if that caller holds the
+    /// lock. A count of zero is ignored.
     pub count: u32,
     /// For how long an overload lasts if this report begins it. Clients derive it from their waits.
     pub longest_wait: Duration,
 }
 
 impl Timeouts {
-    /// The wait as a node counts it.
+    /// Returns `longest_wait` in milliseconds, limited to `MAX_SPREAD`.
     pub(crate) fn wait_ms(self) -> u64 {
         millis(self.longest_wait.min(MAX_SPREAD))
     }
 }
 
 /// Draws a head start from the low 16 bits of `random`. It is exponentially distributed with
-/// `spread` as its mean, and below 11.1 spreads. A spread counts as at most [`MAX_SPREAD`].
+/// `spread` as its mean, and less than 11.1 times that mean. `spread` is limited to [`MAX_SPREAD`].
 #[must_use]
 pub fn head_start(spread: Duration, random: u64) -> Duration {
     let [.., high, low] = random.to_be_bytes();
     spread.min(MAX_SPREAD).mul_f64(multiple(u16::from_be_bytes([high, low])))
 }
 
-/// The head start that a node draws for this token when its reply has this spread.
+/// Returns the head start that a node draws for this lock token when the mean head start is
+/// `spread`.
 #[must_use]
 pub fn head_start_of(token: &Token, spread: Duration) -> Duration {
     head_start(spread, first_digits(token).into())
 }
 
-/// Turns the random bits of a [token](crate::wire::token) into those of a caller that can wait long.
+/// Marks the random bits of a [token](crate::wire::token) as those of a caller that can wait long,
+/// and so draws no head start.
 #[must_use]
 pub const fn patient_bits(random: u128) -> u128 {
     random | 0xffff << 112
 }
 
-/// The first digits of a token, from which a node draws.
+/// Returns the first four hex digits of a lock token, from which a node computes the head start.
 pub(crate) fn first_digits(token: &Token) -> u16 {
     let digits = token.as_str().get(..4).unwrap_or(PATIENT);
     u16::from_str_radix(digits, 16).unwrap_or(u16::MAX)
 }
 
-/// A head start in spreads.
+/// Maps 16 random bits to an exponentially distributed factor with mean 1. Multiply it by the mean
+/// head start.
 pub(crate) fn multiple(random: u16) -> f64 {
     (65_536.0 / (1.0 + f64::from(random))).ln()
 }

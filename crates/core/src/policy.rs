@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use crate::{FencingToken, MAX_CLOCK_DISTANCE};
 
-/// The settings of a lock that a node applies. Each op brings its caller's, so the clients of one
-/// lock may differ.
+/// The settings of a lock that a node applies. Each op carries the settings of its caller, so the
+/// clients of one lock may use different ones.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[expect(clippy::exhaustive_structs, reason = "every node must apply every setting")]
 pub struct Policy {
@@ -13,7 +13,8 @@ pub struct Policy {
     pub retention: Retention,
     /// Whether the queue leaves the lock free for other libraries now and then.
     pub other_libraries: OtherLibraries,
-    /// Whether the release shortens the fence key; see [`Retention::is_long_ttl`].
+    /// Whether the TTL is so long that a release shortens the fence key's TTL; see
+    /// [`Retention::is_long_ttl`].
     pub has_long_ttl: bool,
 }
 
@@ -33,14 +34,14 @@ pub struct Policy {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum OtherLibraries {
-    /// They get turns once a waiter has seen one of them hold the lock. Before that, they get one
-    /// whenever the queue has been busy for 20 s without a break.
+    /// Other libraries get turns once a waiter has seen one of them hold the lock. Before that,
+    /// they get a turn whenever the queue has been busy for 20 s without a break.
     #[default]
     Unknown,
-    /// They get their first turn when the queue has been busy for 100 ms, and then at least every
-    /// 2 s.
+    /// Other libraries get their first turn when the queue has been busy for 100 ms, and then at
+    /// least every 2 s.
     Present,
-    /// They get no turns.
+    /// Other libraries get no turns.
     Absent,
 }
 
@@ -55,7 +56,7 @@ impl Retention {
     /// Ten minutes. `lib/release.lua` has the same default.
     pub const DEFAULT: Self = Self(600_000);
 
-    /// What the releases up to cb1315d use.
+    /// One day: the retention of the releases up to commit cb1315d.
     pub const DAY: Self = Self(86_400_000);
 
     /// The shortest retention.
@@ -64,7 +65,8 @@ impl Retention {
     /// The longest retention: about ten years.
     pub const MAX: Duration = Duration::from_secs(3_650 * 86_400);
 
-    /// `None` outside of [`Retention::MIN`] and [`Retention::MAX`].
+    /// Creates a retention; `None` if `span` is below [`Retention::MIN`] or above
+    /// [`Retention::MAX`].
     #[must_use]
     pub fn new(span: Duration) -> Option<Self> {
         if !(Self::MIN..=Self::MAX).contains(&span) {
@@ -73,16 +75,17 @@ impl Retention {
         u64::try_from(span.as_millis()).ok().map(Self)
     }
 
-    /// The retention on each of several nodes. A fencing token there may be as much as
-    /// [`MAX_CLOCK_DISTANCE`] behind the node's clock, so the last one is needed for that much
+    /// Returns the retention to use on the nodes of a quorum. A fencing token there may be as much
+    /// as [`MAX_CLOCK_DISTANCE`] behind the node's clock, so the last one must be kept that much
     /// longer.
     #[must_use]
     pub const fn for_votes(self) -> Self {
         Self(self.0 + MAX_CLOCK_DISTANCE.as_secs() * 1_000)
     }
 
-    /// Whether the release of a lock with this TTL should let the retention begin at once. Such a
-    /// release takes further commands and joins no batch, which a TTL of up to an hour is not worth.
+    /// Whether the release of a lock with this TTL should shorten the fence key's TTL, so that the
+    /// retention begins at once. Such a release needs more commands and cannot be batched, which is
+    /// not worthwhile for a TTL of up to an hour.
     #[must_use]
     pub fn is_long_ttl(self, ttl: Duration) -> bool {
         ttl > self.get().max(Duration::from_secs(3_600))

@@ -20,9 +20,9 @@ impl Channel {
 
     /// The channel of a new connection to a server, from 64 random bits.
     ///
-    /// Its end tells scripts that the client reads grants with a fencing token. The first two
-    /// releases have channels like [`Channel::new`], and each reads only its own form of the
-    /// message, so scripts send both forms there.
+    /// The suffix `:2` tells scripts that the client reads grant messages that include a fencing
+    /// token. The first two releases name their channels like [`Channel::new`], and each reads only
+    /// its own form of the message, so scripts send both forms to such channels.
     #[must_use]
     pub fn of_connection(random: u64) -> Self {
         Self::named(&format!("tenure:{random:016x}:2"))
@@ -54,12 +54,14 @@ impl Channel {
         Self::named("-")
     }
 
-    /// The channel in a notification that only tells a waiter to ask again.
+    /// The placeholder for the granted channel in a notification that only tells a waiter to ask
+    /// again, and blames no client.
     pub(crate) fn no_suspect() -> Self {
         Self::named("?")
     }
 
-    /// Whether a successor watch that names this channel has a client to suspect.
+    /// Whether this is a real client's channel, and not one of the placeholders `-` and `?`. Only a
+    /// real channel can be suspected of belonging to a stopped client.
     #[must_use]
     pub fn is_of_client(&self) -> bool {
         !matches!(self.as_bytes(), b"-" | b"?")
@@ -98,8 +100,8 @@ impl fmt::Debug for Channel {
     }
 }
 
-/// A place in the queue: the server's clock at the join, in microseconds, and larger than the
-/// ticket before it. Under overload, a random head start is subtracted.
+/// The sort key of a waiter in the queue: the server's clock when it joined, in microseconds, and
+/// larger than the ticket before it. Under overload, a random head start is subtracted.
 ///
 /// ```
 /// # use tenure_core as tenure;
@@ -144,7 +146,7 @@ impl Entry {
         self.slices(token.as_bytes(), &mut itoa::Buffer::new()).concat()
     }
 
-    /// The slices that together are the member.
+    /// Returns the member of the sorted set as slices to concatenate.
     pub(crate) fn slices<'a>(
         &'a self,
         token: &'a [u8],
@@ -159,23 +161,25 @@ impl Entry {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_structs, reason = "all that the protocol asks of a waiter")]
 pub struct WaiterInfo {
-    /// Its entry in the queue.
+    /// The waiter's entry in the queue.
     pub entry: Entry,
-    /// Its ticket, if it has one. A waiter that was removed from the queue returns to its place
-    /// with it.
+    /// The waiter's ticket, if it has one. With the ticket, a waiter that was removed from the
+    /// queue returns to its position.
     pub ticket: Option<Ticket>,
-    /// The time by which it is placed before now: how long it has waited in its client, plus its
-    /// head start. It counts only without a ticket.
+    /// How far the node should backdate a new ticket: the time that the caller has waited in its
+    /// client, plus its head start. Ignored if the waiter has a ticket.
     pub backdate: Option<Duration>,
-    /// Its entry from an earlier connection.
+    /// The waiter's entry from an earlier connection, which the new entry replaces.
     pub previous: Option<Entry>,
-    /// The channel whose last grant was neither renewed nor confirmed in time. Its waiters are
-    /// skipped.
+    /// The channel of a client that may be stopped, because its last grant was neither renewed nor
+    /// confirmed in time. If that grant has expired, the node removes the channel's waiters from
+    /// the queue.
     pub suspect: Option<Channel>,
 }
 
 impl WaiterInfo {
-    /// The lead that a node gets: at least a microsecond, and no more than Lua subtracts exactly.
+    /// Returns the backdate to send to a node, in microseconds: at least 1, and no more than Lua
+    /// subtracts exactly. `None` if the waiter has a ticket or no backdate.
     pub(crate) fn backdate_us(&self) -> Option<u64> {
         if self.ticket.is_some() {
             return None;
@@ -199,8 +203,8 @@ pub enum Notification {
         /// The fencing token of the grant. Without one, the waiter must confirm the grant.
         fencing_token: Option<FencingToken>,
     },
-    /// The lock was handed to another waiter. Poll when that grant ends, and name that waiter's
-    /// channel as suspect.
+    /// The lock was handed to another waiter, which may be stopped. The recipient should poll when
+    /// that grant ends, and name that waiter's channel as suspect.
     SuccessorWatch {
         /// The waiter's channel.
         to: Channel,
@@ -268,12 +272,14 @@ impl Notification {
     }
 }
 
-/// How long a waiter has to show that it runs: by confirming a provisional grant, or by answering
-/// a question. It is enough for ten round trips to another continent.
+/// How long a waiter has to show that its process is running: by confirming a provisional grant, or
+/// by repeating its request when it is told to. It is enough for ten round trips to another
+/// continent.
 pub const PROVISIONAL_TTL: Duration = Duration::from_secs(1);
 
-/// Scores from here on are tombstones (this number plus milliseconds), and smaller ones are
-/// tickets. It is exact in a double, and above every ticket for the next two centuries.
+/// The lowest score of a tombstone in the queue's sorted set. A tombstone's score is this value
+/// plus a time in milliseconds, and tickets are below it. The value is exact in a double, and above
+/// every ticket for the next two centuries.
 pub(crate) const TOMBSTONES: u64 = 8_000_000_000_000_000;
 
 /// The lifetime of a tombstone: longer than a command can sit in a dead connection.
@@ -287,47 +293,53 @@ pub(crate) const QUEUE_EXTRA_MS: u64 = 90_000;
 pub(crate) const OTHERS: &str =
     concat!("00000000000000000000000000000000", "@clients%20of%20other%20libraries");
 
-/// The member that has the end of an overload.
+/// The queue member whose score records when an overload ends.
 pub(crate) const OVERLOAD: &str = "!overload";
 
-/// The member that says that some tickets are drawn.
+/// The queue member whose presence says that some tickets include a random head start.
 pub(crate) const DRAWS: &str = "!overload draws";
 
-/// The member that counts the wasted grants since the last finished hold.
+/// The queue member that counts wasted grants since the last finished hold. A grant is wasted if
+/// its caller's time runs out before the release.
 pub(crate) const WASTED: &str = "!overload wasted";
 
 /// How long the lock stays free for other libraries: longer than most of them pause between two
 /// polls, which is 50 to 250 ms.
 pub(crate) const TURN_MS: u64 = 300;
 
-/// The longest pause after a turn in which no waiter saw any of them take the lock.
+/// The longest interval between two turns of other libraries, after a turn in which no waiter saw
+/// one of their clients take the lock.
 pub(crate) const MAX_REST_US: u64 = 2_000_000;
 
-/// The shortest such pause.
+/// The shortest interval between two turns of other libraries, after a turn in which no waiter saw
+/// one of their clients take the lock.
 pub(crate) const MIN_REST_US: u64 = 100_000;
 
 /// How long a queue is busy before other libraries get a turn, if none of them is known to exist.
 /// These turns cost it 1.5 % of its time.
 pub(crate) const UNSEEN_REST_US: u64 = 20_000_000;
 
-/// The longest time that waiters get before the next turn of other libraries, which kept the lock
-/// from them for as long.
+/// The longest delay of the next turn of other libraries after they have kept the lock from our
+/// waiters. Up to this limit, the waiters get as much time as the other libraries took.
 pub(crate) const MAX_KEPT_US: u64 = 1_000_000;
 
 /// Waiters that are served between two turns of other libraries.
 pub(crate) const WAITERS_BETWEEN: usize = 2;
 
-/// Lower scores are not tickets, but the end of a turn in milliseconds.
+/// The lowest score of a ticket. A lower score is the end, in milliseconds, of a turn of other
+/// libraries that has begun.
 pub(crate) const FIRST_TICKET: u64 = 100_000_000_000_000;
 
-/// Entries examined per call: about 0.5 ms of server time if all are dead.
+/// The most queue entries that one hand-over examines: about 0.5 ms of server time if all are dead.
 pub(crate) const MAX_SERVED: usize = 64;
 
-/// Entries examined to find a successor watch, if the lock passes within a client that is known to
-/// run. A client with thousands of waiters would otherwise have them all examined at each release.
+/// The most queue entries examined to find a successor watch (a waiter that polls when a grant
+/// ends), if the lock passes within a client that is known to run. A client with thousands of
+/// waiters would otherwise have them all examined at each release.
 pub(crate) const NEAR_WATCH_CANDIDATES: usize = 16;
 
-/// The same if the lock passes to a client that may be stopped: about 10 ms of server time.
+/// The most queue entries examined to find a successor watch if the lock passes to a client that
+/// may be stopped: about 10 ms of server time.
 pub(crate) const FAR_WATCH_CANDIDATES: usize = 4_096;
 
 #[cfg(test)]

@@ -29,8 +29,8 @@ impl Quorum {
         if nodes == 0 { None } else { Some(Self { nodes }) }
     }
 
-    /// The number of all nodes, reachable or not. Two disjoint majorities of the reachable ones
-    /// could exist.
+    /// The number of all nodes, reachable or not. If only reachable nodes counted, two disjoint
+    /// majorities could exist.
     #[must_use]
     pub const fn nodes(self) -> usize {
         self.nodes
@@ -42,8 +42,9 @@ impl Quorum {
         self.nodes / 2 + 1
     }
 
-    /// Whether a read has seen the newest record that was written to a majority. `witnesses` of the
-    /// `answered` nodes have lost no data since that record can have been written.
+    /// Whether a read is sure to have seen the newest record that was written to a majority.
+    /// `answered` nodes have replied, and `witnesses` of them have lost no data since the earliest
+    /// time at which that record may have been written.
     ///
     /// A node that has lost data cannot show that there was no write, so every majority must
     /// include a witness. If all nodes have answered, there is nothing more to learn.

@@ -32,8 +32,8 @@ pub enum Reply {
         /// The fencing token of the lock's last grant. A later grant to the caller has a larger
         /// one.
         last_fencing_token: Option<FencingToken>,
-        /// The mean head start of a newcomer, while the lock is overloaded and its draws do not
-        /// rest.
+        /// The mean head start of a new waiter, while the lock is overloaded and new waiters draw
+        /// one.
         spread: Option<Duration>,
     },
     /// The token was already released or cancelled, so this command came too late.
@@ -121,7 +121,7 @@ pub struct Released {
 pub struct StoredRecord {
     /// The record, if there is one.
     pub record: Option<JobRecord>,
-    /// The time.
+    /// The node's wall clock, in microseconds since the epoch.
     pub wall_us: u64,
 }
 

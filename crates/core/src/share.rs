@@ -1,9 +1,11 @@
 //! Shares: leases on some permits of a lock, which several holders can have at once.
 //!
 //! A group of shares holds the ordinary lock, so it excludes writers, earlier releases and other
-//! libraries. A share's terms are the end of its token, which tells every node what the token is.
+//! libraries. A share's *terms*, its permits and its limit, are a suffix of its lock token, by
+//! which every node recognises a share.
 
-/// The terms of a share: how many permits it takes, and how many may be in use beside it in total.
+/// The terms of a share: how many permits it takes, and how many may be in use in total while it is
+/// held.
 ///
 /// ```
 /// # use tenure_core as tenure;
@@ -24,26 +26,28 @@ impl Share {
     /// The most permits of one share, since each takes a member in the server's set.
     pub const MAX_PERMITS: u32 = 100;
 
-    /// `None` unless the permits are from 1 to the limit, and at most [`Share::MAX_PERMITS`].
+    /// Creates the terms of a share; `None` unless `permits` is from 1 to `limit`, and at most
+    /// [`Share::MAX_PERMITS`].
     #[must_use]
     pub const fn new(permits: u32, limit: u32) -> Option<Self> {
         let is_valid = 0 < permits && permits <= limit && permits <= Self::MAX_PERMITS;
         if is_valid { Some(Self { permits, limit }) } else { None }
     }
 
-    /// The number of permits that it takes.
+    /// The number of permits that the share takes.
     #[must_use]
     pub const fn permits(self) -> u32 {
         self.permits
     }
 
-    /// The most permits that may be in use while it is held, including its own.
+    /// The most permits that may be in use while the share is held, including its own.
     #[must_use]
     pub const fn limit(self) -> u32 {
         self.limit
     }
 
-    /// The end of a token with these terms. No encoded label contains `%p`.
+    /// Returns the suffix that a lock token with these terms has. It is unambiguous, since no
+    /// encoded label contains `%p`.
     pub(crate) fn suffix(self) -> String {
         format!("%p{}/{}", self.permits, self.limit)
     }

@@ -11,7 +11,7 @@ pub struct Slot(u16);
 impl Slot {
     pub(crate) const COUNT: u16 = 16_384;
 
-    /// `None` if there is no slot with this number.
+    /// Returns the slot with this number, or `None` if the number is out of range.
     #[must_use]
     pub const fn new(number: u16) -> Option<Self> {
         if number < Self::COUNT { Some(Self(number)) } else { None }
@@ -23,7 +23,7 @@ impl Slot {
         Self(CRC.checksum(hash_tag(key).unwrap_or(key)) % Self::COUNT)
     }
 
-    /// Its number.
+    /// The slot's number.
     #[must_use]
     pub const fn get(self) -> u16 {
         self.0
@@ -31,7 +31,7 @@ impl Slot {
 
     /// Four letters or digits that put a name into this slot, as its hash tag.
     pub(crate) fn tag(self) -> String {
-        // A test shows that each slot has one.
+        // A test shows that the search finds a tag for every slot.
         let tag = tags().find(|tag| CRC.checksum(tag) % Self::COUNT == self.0).unwrap_or_default();
         tag.into_iter().map(char::from).collect()
     }

@@ -11,7 +11,7 @@ use crate::{
 #[derive(Clone, Debug, Default)]
 pub struct Table {
     rows: BTreeMap<LockKey, Row>,
-    /// The number of rows at which to sweep next.
+    /// The number of rows at which expired rows are next removed.
     sweep_at: usize,
 }
 
@@ -127,5 +127,5 @@ impl Table {
     }
 }
 
-/// With fewer rows a sweep is not worthwhile.
+/// The fewest rows for which removing the expired ones is worthwhile.
 const MIN_SWEEP: usize = 1_024;

@@ -26,13 +26,14 @@ use crate::{Holder, HolderLabel, Share};
 #[derive(Clone, PartialEq, Eq)]
 pub struct Token {
     text: Arc<str>,
-    /// Whether the text ends with the terms of a share. Each request asks this several times.
+    /// Whether the text ends with a share's permits and limit. Cached, since each request checks it
+    /// several times.
     has_terms: bool,
 }
 
 impl Token {
     /// Creates the token of a new attempt from 128 random bits.
-    // Public since the first release.
+    // Hidden, but it stays public because the first release exported it.
     #[doc(hidden)]
     #[must_use]
     pub fn new(random: u128, label: &HolderLabel) -> Self {
@@ -40,7 +41,7 @@ impl Token {
         let digits = random.to_be_bytes().map(|byte| [hex_digit(byte >> 4), hex_digit(byte & 0xf)]);
         let secret = str::from_utf8(digits.as_flattened()).unwrap_or_default();
         let text = [secret, "@", label.encoded()].concat();
-        // In an encoded label, two hex digits follow each `%`.
+        // In an encoded label, two hex digits follow each `%`, so it cannot contain a share's `%p`.
         Self { text: text.into(), has_terms: false }
     }
 
@@ -66,7 +67,7 @@ impl Token {
         if self.has_terms { Share::split(&self.text).1 } else { None }
     }
 
-    /// The same token with these terms.
+    /// Returns this token with the permits and limit of `share` as its suffix.
     pub(crate) fn with_share(&self, share: Share) -> Self {
         Self::of_text(&format!("{}{}", Share::split(&self.text).0, share.suffix()))
     }
@@ -80,11 +81,12 @@ impl Token {
 
 const SECRET_DIGITS: usize = 32;
 
-/// The last digits of a candidate's secret. Only monitoring reads them, so that it does not take a
-/// leader's long term for a stuck lock. Another token has them by a chance of one in 2^32.
+/// The last hex digits of the secret of a candidate in an election. Only monitoring reads them, so
+/// that it does not mistake a leader's long term for a stuck lock. Another token has them by a
+/// chance of one in 2^32.
 const CANDIDATE: u128 = 0xe1ec_7ed0;
 
-/// Turns the random bits of a token into those of a candidate.
+/// Marks the random bits of a token as those of a candidate in an election.
 #[must_use]
 pub const fn candidate_bits(random: u128) -> u128 {
     random & !0xffff_ffff | CANDIDATE

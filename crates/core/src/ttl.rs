@@ -43,7 +43,8 @@ impl Ttl {
         Self::at_least(Self::MIN_RENEWED, lifetime)
     }
 
-    /// The error names the minimum that applies, so a corrected value does not fail again.
+    /// Creates a TTL of at least `least`. The error names the minimum that applies, so a corrected
+    /// value does not fail again.
     fn at_least(least: Duration, lifetime: Duration) -> Result<Self, TtlError> {
         let error = |bound| Err(TtlError { lifetime, bound });
         if lifetime < least {
@@ -78,8 +79,8 @@ impl Ttl {
         self.get().saturating_sub(Drift::of(self).get())
     }
 
-    /// From when on a grant is too late, if its request was queued at `sent`: less than
-    /// `min_validity` would be left.
+    /// Returns the time from which a grant is too late, since less than `min_validity` would be
+    /// left. `sent` is when its request was queued.
     #[must_use]
     pub fn latest_grant(self, sent: Timestamp, min_validity: Duration) -> Timestamp {
         sent + self.validity().saturating_sub(min_validity)
@@ -142,7 +143,8 @@ enum TtlBound {
 
 impl std::error::Error for TtlError {}
 
-/// The minimum TTL. For a renewed lease, the minimum without renewal is named as well.
+/// Displays the minimum TTL in an error. For a renewed lease, it names the minimum without renewal
+/// as well.
 struct MinTtl(Duration);
 
 impl fmt::Display for MinTtl {

@@ -44,7 +44,7 @@ pub fn shares_key(lock: &LockKey) -> Vec<u8> {
     lock.derived(LockKey::SHARES).concat()
 }
 
-/// The same token with the terms of a share.
+/// Returns `token` with the permits and limit of `share` as its suffix.
 #[must_use]
 pub fn share_token(token: &Token, share: Share) -> Token {
     token.with_share(share)
@@ -86,7 +86,7 @@ pub fn records(
     ]
 }
 
-/// The key of any row of a store.
+/// Creates the key of a row in a store, which may be that of a lock or of a job's record.
 ///
 /// # Errors
 ///
@@ -95,7 +95,8 @@ pub fn row_key(key: &[u8]) -> Result<LockKey, KeyError> {
     LockKey::of_row(key)
 }
 
-/// The lock that has this key as its fence key, its queue, its shares or its last run.
+/// Returns the lock from which `key` is derived, if `key` is that of a fence, a queue, shares or
+/// the record of the last run.
 #[must_use]
 pub fn lock_of_derived(key: &[u8]) -> Option<LockKey> {
     LockKey::of_derived(key)
@@ -126,7 +127,7 @@ pub const fn ticket(us: u64) -> Option<Ticket> {
     Ticket::new(us)
 }
 
-/// The number of a ticket, in microseconds since the epoch.
+/// The value of a ticket, in microseconds since the epoch.
 #[must_use]
 pub const fn ticket_us(ticket: Ticket) -> u64 {
     ticket.get()

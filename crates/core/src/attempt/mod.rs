@@ -59,14 +59,15 @@ use crate::{Confirmation, FencingToken, NodeId, Quorum, Timestamp, Ttl, agreeabl
 pub struct Attempt {
     quorum: Quorum,
     sent: Timestamp,
-    /// From this time on an outcome is too late: less than `min_validity` would be left.
+    /// The time from which a grant is too late, since less than `min_validity` would be left.
     latest: Timestamp,
     asked: usize,
     undone: usize,
     nodes: Vec<NodeState>,
     /// The largest fencing token that any node reported.
     seen: Option<FencingToken>,
-    /// Until when to wait for equal fencing tokens before the first round of confirmations.
+    /// The end of the grace period: until then the attempt waits for equal fencing tokens, before
+    /// it starts the first round of confirmations.
     grace: Option<Timestamp>,
     /// The fencing token that nodes are asked to confirm.
     confirming: Option<FencingToken>,
@@ -74,8 +75,8 @@ pub struct Attempt {
     outcome: Option<Outcome>,
 }
 
-/// Rounds of confirmations. The second one covers lost replies, and a node whose lost grant was
-/// above the largest fencing token that arrived.
+/// The maximum number of rounds of confirmations. The second round covers lost replies, and a node
+/// whose lost grant had a larger fencing token than any that arrived.
 const MAX_ROUNDS: u8 = 2;
 
 impl Attempt {
@@ -175,7 +176,8 @@ impl Attempt {
         self.seen
     }
 
-    /// A node's last fencing token while it had our key, if the node reported one.
+    /// Returns the fencing token that a node reported while this attempt held the lock there, if
+    /// any.
     #[must_use]
     pub fn fencing_token(&self, node: NodeId) -> Option<FencingToken> {
         self.nodes.get(node.0).and_then(NodeState::fencing_token)
@@ -228,7 +230,8 @@ impl Attempt {
         &self.nodes
     }
 
-    /// All other state except [`Attempt::seen`], so that models can compare attempts.
+    /// Returns the attempt's progress towards an outcome, so that model checkers can compare
+    /// attempts. It excludes [`Attempt::seen`] and the states of the nodes.
     #[must_use]
     pub fn progress(&self) -> impl Hash + Eq + '_ {
         let Self { grace, confirming, rounds, outcome, .. } = self;
@@ -265,7 +268,8 @@ impl Attempt {
             .max()
     }
 
-    /// Handles a majority of grants with different fencing tokens.
+    /// Handles a majority of grants whose fencing tokens differ: keeps waiting, starts a round of
+    /// confirmations, or fails the attempt.
     fn agree(&mut self, now: Timestamp, granted: usize) {
         let needed = self.quorum.needed();
         let may_confirm = |node: &NodeState, fencing_token| {

@@ -3,19 +3,19 @@
 use super::Vote;
 use crate::{Confirmation, FencingToken, Held, Holder, TtlLeft};
 
-/// What an attempt knows about one node. Models compare attempts by it.
+/// What an attempt knows about one node. Model checkers use this state to compare attempts.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct NodeState {
     pub(super) vote: Option<Vote>,
-    /// The node's last fencing token while we held the lock there; the largest one seen.
+    /// The largest fencing token that the node reported while we held the lock there.
     fencing_token: Option<FencingToken>,
-    /// We held the lock there and lost it, or another client was seen holding it.
+    /// Whether we held the lock on this node and lost it, or a confirmation found another holder.
     lost: bool,
-    /// The holder that the node named instead of confirming.
+    /// The other holder that the node reported in its answer to a confirmation.
     taken: Option<Held>,
-    /// A confirmation must still be requested.
+    /// Whether the node has yet to be asked for a confirmation.
     pub(super) to_confirm: bool,
-    /// Confirmations that were requested and not answered yet.
+    /// The number of confirmations that were requested and are not answered yet.
     pub(super) unanswered: u8,
 }
 
@@ -51,7 +51,8 @@ impl NodeState {
         }
     }
 
-    /// The fencing token only grows while we hold the lock, so the largest one is the latest.
+    /// Records that we hold the lock on this node with this fencing token. Fencing tokens only grow
+    /// while we hold the lock, so the largest is the latest.
     fn is_ours(&mut self, fencing_token: FencingToken) {
         if !self.lost {
             self.fencing_token = self.fencing_token.max(Some(fencing_token));
@@ -71,7 +72,7 @@ impl NodeState {
         }
     }
 
-    /// The holder that the node refused for, if it refused.
+    /// Returns the other holder because of which the node refused, if it refused.
     pub(super) fn refuser(&self) -> Option<Refuser<'_>> {
         let fencing_token = match &self.vote {
             Some(Vote::Refused { last_fencing_token, .. }) => *last_fencing_token,
@@ -103,7 +104,8 @@ pub(super) struct Refuser<'a> {
 }
 
 impl Refuser<'_> {
-    /// Whether both may be the same holder. Holders of other libraries have no fencing tokens.
+    /// Whether two refusals may name the same holder. Holders of other libraries have no fencing
+    /// tokens, so only their values are compared.
     pub(super) fn may_be(&self, other: &Self) -> bool {
         let differ =
             self.fencing_token.zip(other.fencing_token).is_some_and(|(one, other)| one != other);
@@ -111,7 +113,8 @@ impl Refuser<'_> {
     }
 }
 
-/// The refusal after whose end at most `spare` others remain, so that a majority may be free.
+/// Returns the refusal whose key must expire before a majority may be free: after it, at most
+/// `spare` refusals remain. `None` if there are at most `spare` refusals anyway.
 pub(super) fn last_to_end<'a>(
     refusals: impl Iterator<Item = &'a Held>,
     spare: usize,

@@ -26,14 +26,17 @@ pub struct LeaseSettings {
 pub struct LeaseState {
     settings: LeaseSettings,
     granted: Timestamp,
-    /// The end of validity: counted from before the last successful request, less the drift.
+    /// The end of validity: the time before the last successful request was sent, plus the TTL,
+    /// less the drift allowance.
     deadline: Timestamp,
-    /// When to renew. If the caller renews: when only a pause can still explain an expiry.
+    /// When the next renewal is due. Without background renewal, it is `Timestamp::MAX`, except
+    /// after an extension: it is then the time of a check that this process still runs. A pause
+    /// that begins later is not blamed for an expiry.
     renew_at: Timestamp,
     in_flight: bool,
-    /// The last renewal was not answered.
+    /// Whether the last renewal went unanswered.
     failing: bool,
-    /// Boxed, since most leases are never lost.
+    /// Why the lease was lost, if it was. Boxed, since most leases are never lost.
     lost: Option<Box<LossReason>>,
 }
 
@@ -97,7 +100,8 @@ impl LeaseState {
         }
     }
 
-    /// Lets the maximum hold end at this time, be it earlier or later. A lost lease stays lost.
+    /// Moves the end of the maximum hold to `end`, whether that is earlier or later. A lost lease
+    /// stays lost.
     pub fn move_hold_end(&mut self, end: Timestamp) {
         self.settings.max_hold = Some(end.since(self.granted));
     }
@@ -129,7 +133,8 @@ impl LeaseState {
         self.handle_time(now);
         let due = !self.in_flight && self.lost.is_none() && now + ahead >= self.renew_at;
         if due && !self.settings.renewed {
-            // The caller renews. This process runs, so no pause has begun by now.
+            // There is no background renewal. This timer only checked that the process still runs,
+            // so that no pause is wrongly blamed for an expiry.
             self.renew_at = Timestamp::MAX;
             return false;
         }
@@ -158,8 +163,8 @@ impl LeaseState {
     }
 
     /// Records a renewal that was not answered. It is repeated after a twelfth of the validity, or
-    /// after half of the remaining time if that is less. Without a least pause, renewals that fail at
-    /// once would follow each other ever faster towards the end of the lease.
+    /// after half of the remaining time if that is less. Without a minimum pause, renewals that
+    /// fail at once would follow each other ever faster towards the end of the lease.
     pub fn handle_unknown(&mut self, now: Timestamp, random: u64) {
         self.in_flight = false;
         let left = self.lost_at().since(now);
@@ -169,8 +174,8 @@ impl LeaseState {
         self.failing = true;
     }
 
-    /// Records that another server has the lock now. It may have missed the last renewal, so the
-    /// next one is due at once.
+    /// Records that the lock has moved to another server, as in a failover. That server may have
+    /// missed the last renewal, so the next renewal is due at once.
     pub fn handle_move(&mut self, now: Timestamp) {
         if self.settings.renewed {
             self.renew_at = self.renew_at.min(now);

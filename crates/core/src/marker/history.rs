@@ -6,10 +6,11 @@
 
 use super::Marker;
 
-/// Matches the pattern `tenure:*` of the documented permissions, and is in the marker's slot.
+/// The key of the marker's receipt, which records how many bytes a former replica has received. It
+/// matches the pattern `tenure:*` of the documented permissions, and is in the marker's slot.
 pub(crate) const RECEIPT_KEY: &str = "tenure:{tenure:marker}:receipt";
 
-/// What a server shows of its time as a replica. The default is a server that shows nothing.
+/// What a server reports about its past as a replica. The default is a server that reports nothing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[expect(clippy::exhaustive_structs, reason = "what the rule compares")]
 pub struct ReplicaHistory<'a> {
@@ -22,14 +23,16 @@ pub struct ReplicaHistory<'a> {
 }
 
 impl ReplicaHistory<'_> {
-    /// The key of the *receipt*: the marker's `replid`, and how many bytes the server had received
-    /// when the marker got it. Only a former replica has one. No lock may use the key.
+    /// The key of the *receipt*, which holds the marker's `replid`, and how many bytes the server
+    /// had received as a replica when that id was written to the marker. Only a former replica has
+    /// a receipt. No lock may use the key.
     ///
-    /// It is not a word of the marker, since earlier releases close a server whose marker has more
-    /// than nine.
+    /// The receipt is not a field of the marker, since earlier releases close a server whose marker
+    /// has more than nine fields.
     pub const RECEIPT_KEY: &'static [u8] = RECEIPT_KEY.as_bytes();
 
-    /// Whether the server has received nothing since this marker was written in the same run.
+    /// Whether the server has received no replication data since this marker was written. The
+    /// server must not have restarted in between.
     pub(super) fn has_received_nothing_since(&self, marker: &Marker) -> bool {
         let is_receipt = |text: String| self.receipt == Some(text.as_bytes());
         self.received_bytes == Some(0) || self.receipt_for(&marker.replid).is_some_and(is_receipt)

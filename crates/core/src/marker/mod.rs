@@ -49,7 +49,8 @@ pub struct Marker {
     /// The longest span that an operator has declared. Clients of earlier releases also raise it to
     /// the span of each of their locks.
     pub longest_ms: u64,
-    /// The longest span when the marker was closed. Every lock waits at least this long.
+    /// The value of `longest_ms` when the marker was closed. The server stays closed at least this
+    /// long, whatever a lock's span.
     pub floor_ms: u64,
     /// Why it was last closed.
     pub cause: MarkerCause,
@@ -118,9 +119,9 @@ pub struct MarkerCheck {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[expect(clippy::exhaustive_enums, reason = "tests face all of them")]
 pub enum MarkerMode {
-    /// Whatever the rule requires.
+    /// The check updates the marker as needed.
     Check,
-    /// Nothing. The answer is the same as for [`MarkerMode::Check`].
+    /// The check writes nothing. The answer is the same as for [`MarkerMode::Check`].
     Peek,
     /// An operator declares that a server without a marker has forgotten no lock, which opens the
     /// server, and that no lock has a longer span than this one. See also
@@ -267,12 +268,13 @@ impl MarkerCheck {
             return false;
         }
         if marker.run_id == server.run_id {
-            // The second id shows a promotion even after `CONFIG RESETSTAT`. It is the marker's own
-            // if the server never reached the primary that it was given.
+            // `master_replid2` shows a promotion even after `CONFIG RESETSTAT`. It equals the
+            // marker's id if the server never reached the primary that it was told to follow.
             let has_followed = server.has_second_replid && history.second_replid != marker.replid;
             return !has_followed && history.has_received_nothing_since(marker);
         }
-        // The marker of another run is from before a restart, or has come from a primary.
+        // A marker with another `run_id` is from before a restart, or was replicated from a
+        // primary.
         let was_replica = server.has_second_replid || history.received_bytes.unwrap_or(0) > 0;
         self.is_durable && !was_replica
     }

@@ -65,7 +65,8 @@ impl fmt::Display for Marker {
     }
 }
 
-/// Accepts only digits, and few enough for a double to represent the number exactly.
+/// Parses an unsigned integer. Accepts only digits, and only values that a double represents
+/// exactly.
 fn whole(word: &str) -> Option<u64> {
     let is_number = (1..=16).contains(&word.len()) && word.bytes().all(|b| b.is_ascii_digit());
     word.parse().ok().filter(|number| is_number && *number < 1 << 53)

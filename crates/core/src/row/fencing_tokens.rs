@@ -7,13 +7,14 @@ use crate::{
 };
 
 impl Row {
-    /// Adds to the answer what the client needs for its next proposal.
+    /// Wraps a reply with the last fencing token and the node's clock, which the client needs for
+    /// its next proposal.
     pub(super) fn voted(&self, at: NodeTime, reply: Reply) -> Reply {
         let last_fencing_token = self.last_fencing_token().ok().flatten();
         Reply::Voted { reply: Box::new(reply), last_fencing_token, wall_us: at.wall_us }
     }
 
-    /// Raises the last fencing token to this one if the token holds the lock.
+    /// Raises the last fencing token to the given one, if the lock token holds the lock.
     pub(super) fn confirm(
         &mut self,
         at: NodeTime,
@@ -34,8 +35,8 @@ impl Row {
         }
     }
 
-    /// Raises the last fencing token to that of a lease which its token releases. An invalid
-    /// counter is ignored, since the lock must be released in any case.
+    /// Raises the last fencing token to that of a lease that is being released. An invalid counter
+    /// is ignored, since the lock must be released in any case.
     pub(super) fn agree(
         &mut self,
         at: NodeTime,
@@ -49,8 +50,9 @@ impl Row {
         }
     }
 
-    /// Lets the retention begin now if the lock has ended, or at the end of the caller's minimum hold.
-    /// Another holder relies on the TTL that it has set.
+    /// Shortens the fence key's TTL after a release, so that the retention begins now, or at the
+    /// end of the caller's minimum hold. Does nothing if another client holds the lock, since that
+    /// holder relies on the TTL that it has set.
     pub(super) fn shorten_fence(
         &mut self,
         at: NodeTime,
@@ -69,8 +71,8 @@ impl Row {
         }
     }
 
-    /// Raises the last fencing token to this one, and its TTL for a lock with `lock_ms` left.
-    /// Returns the last fencing token. Refuses a fencing token that is far ahead.
+    /// Raises the last fencing token to the given one, and the fence key's TTL to suit a lock with
+    /// `lock_ms` left. Returns the resulting fencing token. Refuses one that is far ahead.
     fn raise_fencing_token(
         &mut self,
         at: NodeTime,
@@ -138,7 +140,8 @@ impl Row {
         });
     }
 
-    /// Raises the TTL of the lock to at least this, and with a retention that of the fence key.
+    /// Raises the TTL of the lock to at least `ttl_ms`. Given a retention, it also makes the fence
+    /// key outlive that TTL by the retention.
     pub(super) fn raise(&mut self, at: NodeTime, ttl_ms: u64, retention: Option<Retention>) {
         raise(self.lock.as_mut(), at, ttl_ms);
         if let Some(retention) = retention {

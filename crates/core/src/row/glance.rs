@@ -1,9 +1,9 @@
 //! Reads a lock on a server by plain commands.
 //!
-//! They write nothing, need no permission for scripts, and cost a server a fraction of what
-//! `inspect.lua` does. But they are not atomic: if the lock changes hands between two of them, the
-//! holder may appear with the TTL or the fencing token of the next one. The replies fill a [`Row`],
-//! so the model says what they mean.
+//! Plain commands write nothing, need no permission for scripts, and cost a server a fraction of
+//! what `inspect.lua` does. But they are not atomic: if the lock changes hands between two of them,
+//! the holder may appear with the TTL or the fencing token of the next holder. The replies fill a
+//! [`Row`], so the reference implementation interprets them.
 
 use std::collections::BTreeSet;
 
@@ -25,15 +25,15 @@ use crate::{
 #[non_exhaustive]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sighting {
-    /// Its state.
+    /// The state of the lock.
     pub inspection: Inspection,
     /// The record of the last run of its job.
     pub record: Option<JobRecord>,
-    /// The record of its last run by a schedule, which has that schedule.
+    /// The record of the job's last run on a cron schedule, which includes that schedule.
     pub scheduled: Option<JobRecord>,
-    /// The record of its job's latest retirement.
+    /// The record of the job's latest retirement.
     pub retirement: Option<JobRecord>,
-    /// Whether its queue is marked as overloaded.
+    /// Whether the lock's queue is marked as overloaded.
     pub is_overloaded: bool,
 }
 
@@ -52,13 +52,13 @@ impl Sighting {
         Self { is_overloaded, ..Self::new(lock.inspect(at), record_in(last_run, at)) }
     }
 
-    /// Also reads the row of the last run by a schedule.
+    /// Adds the record of the last run on a cron schedule, which it reads from `row`.
     #[must_use]
     pub fn with_scheduled(self, at: NodeTime, row: Row) -> Self {
         Self { scheduled: record_in(row, at), ..self }
     }
 
-    /// Also reads the row of the latest retirement.
+    /// Adds the record of the latest retirement, which it reads from `row`.
     #[must_use]
     pub fn with_retirement(self, at: NodeTime, row: Row) -> Self {
         Self { retirement: record_in(row, at), ..self }
@@ -72,7 +72,7 @@ fn record_in(mut row: Row, at: NodeTime) -> Option<JobRecord> {
     }
 }
 
-/// One command about a lock.
+/// One read-only command about a lock.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Question {
     Value,
@@ -86,9 +86,10 @@ enum Question {
     Waiters,
     Waiting,
     TurnOfOthers,
-    /// Whether tickets of whole milliseconds have a head start.
+    /// Whether the queue has the member `DRAWS`, which says that tickets of whole milliseconds
+    /// include a head start.
     Draws,
-    /// The end of an overload.
+    /// When the lock's overload ends, if it has one.
     Overload,
     /// Whether a waiter's connection is alive, as `lib/messages.lua` decides it.
     Subscribers(Channel),
@@ -97,7 +98,7 @@ enum Question {
     ShareCount,
     EndedCount,
     Slots,
-    /// A page of the shares that have not ended, from this rank on.
+    /// One page of the shares that have not ended, from this offset on, to add up their permits.
     Permits(u64),
 }
 
@@ -107,30 +108,32 @@ impl Question {
     }
 }
 
-/// The reading of one lock. Most locks need one round of commands, and the others two.
-/// Only waiters, named periods, and shares of several permits beside expired ones, need more.
+/// A state machine that reads one lock with plain commands, in rounds. Most locks need one round,
+/// and the others two. Only waiters, named periods, and shares of several permits beside expired
+/// ones, need more.
 #[derive(Debug)]
 pub struct Glance {
     key: LockKey,
-    /// The questions of the next round.
+    /// The commands to send in the next round.
     open: Vec<Question>,
     value: Option<StoredValue>,
-    /// As `PTTL` returns it.
+    /// The remaining TTL of the lock's key, as `PTTL` returns it.
     ttl_ms: i64,
     fence: Option<StoredValue>,
     record: Option<StoredValue>,
     scheduled: Option<StoredValue>,
     retirement: Option<StoredValue>,
-    /// The first entries.
+    /// The first entries of the queue.
     queue: Option<StoredValue>,
-    /// The number of all entries, and whether one of them is the turn of other libraries.
+    /// The number of entries in the queue, including the one that stands for other libraries.
     entries: u64,
     has_turn_of_others: bool,
-    /// The score of the member that says that some tickets are drawn.
+    /// The score of the queue member `DRAWS`, which says that some tickets include a head start.
     draws: Option<u64>,
-    /// The score of the member that has the end of an overload.
+    /// The score of the queue member `OVERLOAD`, which records when an overload ends.
     overload: Option<u64>,
-    /// The channels of the first entries that have no subscriber.
+    /// The channels without a subscriber, among those of the first waiters. Their waiters count as
+    /// dead.
     absent: BTreeSet<Channel>,
     /// The first shares that have not ended.
     shares: Members,
@@ -143,14 +146,15 @@ pub struct Glance {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_enums, reason = "a reply is an error or not")]
 pub enum GlanceError {
-    /// The server has refused a command with this error text.
+    /// The server refused a command, with this error text.
     Refused(String),
-    /// No such command has this reply.
+    /// A reply is missing, or has a form that its command cannot return.
     Malformed,
 }
 
 impl Glance {
-    /// In a cluster, a key whose derived keys would be in another slot has none.
+    /// Starts to read a lock. In a cluster, derived keys that would be in another slot cannot
+    /// exist, so they are not read.
     #[must_use]
     pub fn new(key: LockKey, is_cluster: bool) -> Self {
         let mut open = vec![Question::Value, Question::Ttl];
@@ -179,7 +183,7 @@ impl Glance {
         }
     }
 
-    /// Whether it needs no further round.
+    /// Whether the reading is finished, so that no further round is needed.
     #[must_use]
     pub fn is_complete(&self) -> bool {
         self.open.is_empty()
@@ -355,7 +359,8 @@ impl Glance {
         self.record = Some(StoredValue::Bytes(value));
     }
 
-    /// A waiter that has died keeps its entry until the lock is released.
+    /// Stores the first entries of the queue, and plans to check which of their channels have a
+    /// subscriber: a waiter that has died keeps its entry until the lock is released.
     fn take_waiters(&mut self, entries: Members) {
         let parsed = entries.iter().filter_map(|(_, member)| parse(member));
         let channels: BTreeSet<_> = parsed.map(|entry| entry.channel).collect();
@@ -366,7 +371,8 @@ impl Glance {
         self.queue = Some(StoredValue::Sorted(entries));
     }
 
-    /// A share that has ended keeps its slots until a script removes it.
+    /// Works out the permits in use from the number of occupied slots, or plans to read the shares
+    /// if that is not enough. A share that has ended keeps its slots until a script removes it.
     fn take_slots(&mut self, slots: u64) {
         if self.ended_count == 0 {
             self.permits = slots;
@@ -442,7 +448,7 @@ impl Glance {
     }
 }
 
-/// Shares in one reply. A client accepts arrays of up to 1 024 elements.
+/// The number of shares to read with one command. A client accepts arrays of up to 1 024 elements.
 const PAGE: u64 = 1_000;
 
 /// The reply of `PTTL` for a missing key.
@@ -476,7 +482,8 @@ fn members(scored: Vec<Answer>) -> Option<Members> {
     words.chunks(2).map(member).collect()
 }
 
-/// Servers may write a score with an exponent, and others may have stored any number.
+/// Parses the score of a sorted set's member, clamped to `u64`. Servers may write a score with an
+/// exponent, and other programs may have stored any number.
 fn score(text: &[u8]) -> Option<u64> {
     let score: f64 = std::str::from_utf8(text).ok()?.parse().ok()?;
     Some(format!("{:.0}", score.max(0.0)).parse().unwrap_or(u64::MAX))

@@ -5,20 +5,21 @@ use std::time::Duration;
 use super::{NodeTime, Row, Stored, StoredValue, queue::Members};
 use crate::{Holder, Share, ShareHolder, Shares};
 
-/// Scores below this are slots.
+/// The base of the scores that store each share's limit. Lower scores are the slots of permits.
 pub(super) const LIMITS: u64 = 10_000_000_000;
 
-/// Scores from here on are ends.
+/// The base of the scores that store each share's expiry time, in milliseconds.
 pub(super) const ENDS: u64 = 20_000_000_000;
 
 /// The longest TTL of a share, so that scripts can compute its end exactly.
 const MAX_SHARE_MS: u64 = 4_000_000_000_000_000;
 
-/// Shares that one op removes after their end.
+/// The most expired shares that one op removes.
 pub(super) const MAX_ENDED: usize = 64;
 
 impl Row {
-    /// Moves the ends of all shares, for a store whose clock for TTLs has started anew.
+    /// Moves the expiry times of all shares by `by_ms`, for a store whose clock for TTLs has
+    /// restarted.
     pub fn shift_shares(&mut self, by_ms: i64) {
         let shift = |(score, member): (u64, Vec<u8>)| match score {
             ENDS.. => (score.saturating_add_signed(by_ms).max(ENDS), member),
@@ -32,15 +33,15 @@ impl Row {
         self.live_shares(at).any(|(_, member)| member == token.as_bytes())
     }
 
-    /// Whether a token is that of a share which stays within its own limit, and that of every
-    /// holder.
+    /// Whether the share that this token asks for can enter the group without exceeding its own
+    /// limit or that of any holder. False for the token of an exclusive lock.
     pub(super) fn fits(&self, token: &str) -> bool {
         let (_, Some(share)) = Share::split(token) else { return false };
         let limit = self.least_limit().min(share.limit().into());
         self.permits_in_use() + u64::from(share.permits()) <= limit
     }
 
-    /// Whether the limits of the holders leave no permit.
+    /// Whether the permits in use have reached the lowest limit of any holder.
     pub(super) fn is_full(&self) -> bool {
         self.permits_in_use() >= self.least_limit()
     }
@@ -77,7 +78,8 @@ impl Row {
         ended.len()
     }
 
-    /// Raises the end of a share, and never lowers it. Returns whether the token has a share.
+    /// Extends a share to expire `ttl_ms` from now, and never shortens it. Returns whether the
+    /// token has a share.
     pub(super) fn prolong(&mut self, at: NodeTime, token: &str, ttl_ms: u64) -> bool {
         let old = self.live_shares(at).find(|(_, member)| member == token.as_bytes()).cloned();
         let Some(old) = old else { return false };
@@ -88,11 +90,11 @@ impl Row {
         true
     }
 
-    /// Lets the lock and the set end with the latest share. Returns their TTL, or `None` without a
-    /// share.
+    /// Makes the lock's key and the set of shares expire with the share that ends last. Returns
+    /// their TTL, or `None` without a share.
     pub(super) fn cover(&mut self, at: NodeTime) -> Option<u64> {
         let (latest, _) = self.live_shares(at).next_back()?;
-        // One more, since a server deletes a key with a TTL of zero.
+        // Add 1 ms, since a server deletes a key with a TTL of zero.
         let ttl_ms = latest - end_score(at, 0) + 1;
         for stored in [&mut self.lock, &mut self.shares].into_iter().flatten() {
             stored.ends_ms = Some(at.ttl_ms + ttl_ms);
@@ -136,7 +138,7 @@ impl Row {
         self.scored(0, LIMITS).count() as u64
     }
 
-    /// The ends of the shares that have not ended, the earliest first.
+    /// Returns the expiry score and the token of each share that has not ended, the earliest first.
     fn live_shares(&self, at: NodeTime) -> impl DoubleEndedIterator<Item = &(u64, Vec<u8>)> {
         self.scored(end_score(at, 0), u64::MAX)
     }

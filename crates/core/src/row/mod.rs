@@ -27,8 +27,8 @@ use crate::{
 
 /// The time of a node's two clocks during one op.
 ///
-/// On a server both are the wall clock. An embedded store uses a clock that cannot be set for TTLs,
-/// and the wall clock for fencing tokens.
+/// On a server both are the wall clock. An embedded store measures TTLs with a clock that cannot be
+/// set, and takes fencing tokens from the wall clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_structs, reason = "a node has these two clocks")]
 pub struct NodeTime {
@@ -75,7 +75,7 @@ pub struct Row {
     pub fence: Option<Stored>,
     /// The queue's key.
     pub queue: Option<Stored>,
-    /// The key of the shares. It counts only while the lock's key says that a group holds it.
+    /// The key of the shares. It is ignored unless the lock's key says that a group holds the lock.
     pub shares: Option<Stored>,
 }
 
@@ -197,7 +197,8 @@ impl Row {
         (reply, outbox.sent)
     }
 
-    /// `None` if the op does the same as for an exclusive lease.
+    /// Carries out an op that concerns a share. Returns `None` if the op must be handled as for an
+    /// exclusive lease.
     fn apply_to_share(&mut self, at: NodeTime, op: &Op, outbox: &mut Outbox<'_>) -> Option<Reply> {
         match op {
             _ if !op.is_of_share() => None,
@@ -316,7 +317,8 @@ impl Row {
         }
         let left = held.ttl_left.get().unwrap_or_default();
         self.keep_queue(at, u64::try_from(left.as_millis()).unwrap_or(u64::MAX));
-        // While a client of ours has the lock, a server does not look for their next turn.
+        // The script subtracts the entry of other libraries from the position only if no tenure
+        // client holds the lock.
         let position = if is_foreign || self.lock.is_none() {
             self.waiters_before(token, &waiter_info.entry)
         } else {
@@ -379,8 +381,9 @@ impl Row {
         }
     }
 
-    /// Refuses a late command: its token was released or cancelled before. Tombstones are kept in
-    /// the queue, so if the queue's key holds another type, no command is safe.
+    /// Returns the refusal of a late command, whose token was already released or cancelled; else
+    /// `None`. Tombstones are kept in the queue, so if the queue's key holds another type, any
+    /// command may be late, and this also returns a refusal.
     fn given_up(&self, token: &Token) -> Option<Reply> {
         if self.queue_is_foreign() {
             return Some(Reply::Faulty(FenceFault::Queue));
@@ -432,7 +435,8 @@ fn held(stored: &Stored, at: NodeTime) -> Held {
     Held { holder: holder(stored), ttl_left }
 }
 
-/// Milliseconds left; 0 if there is no key or no expiry, since the key then needs a TTL.
+/// Returns the key's remaining TTL in milliseconds; 0 if there is no key or no expiry, since the
+/// key then needs a TTL.
 fn left(stored: Option<&Stored>, at: NodeTime) -> u64 {
     stored.and_then(|stored| stored.ends_ms).map_or(0, |ends| ends.saturating_sub(at.ttl_ms))
 }

@@ -1,4 +1,5 @@
-//! The turns of other libraries: their clients poll for the lock, and have no place in the queue.
+//! The turns of other libraries: short periods in which the lock stays free for their clients,
+//! which poll and do not queue.
 
 use super::{
     NodeTime, Row, Stored, StoredValue,
@@ -13,9 +14,9 @@ use crate::{
 };
 
 impl Row {
-    /// Plans the next turn of other libraries, since a client of one has the lock. It comes behind
-    /// the next two waiters. `again`: a waiter has lost the lock to them again. Then our waiters
-    /// get as much time before that turn as they have kept the lock, up to a second.
+    /// Plans the next turn of other libraries, since one of their clients holds the lock. The turn
+    /// comes behind the next two waiters. If `again` is set, a waiter has lost the lock to them
+    /// once more: the turn is then delayed by as long as they have kept the lock, up to a second.
     pub(super) fn plan_turn_of_others(&mut self, at: NodeTime, again: bool) {
         let now = at.wall_us;
         let turn = self.score(OTHERS.as_bytes()).filter(|score| *score >= FIRST_TICKET);
@@ -35,7 +36,8 @@ impl Row {
         self.add(TOMBSTONES + now / 1_000, seen());
     }
 
-    /// Forgets other libraries if nobody waits any longer: they need no turn.
+    /// Removes the planned turn of other libraries if no waiter is left, since they then need no
+    /// turn.
     pub(super) fn forget_others(&mut self) {
         let mut members = self.members().iter();
         let are_first = members.next().is_some_and(|(_, first)| first == OTHERS.as_bytes());
@@ -45,8 +47,8 @@ impl Row {
         }
     }
 
-    /// Plans a turn after a hand-over, unless one is planned. It is forgotten when the queue ends,
-    /// so only a lock that stays busy until then is left free.
+    /// Plans a turn of other libraries after a hand-over, unless one is planned. The plan is
+    /// dropped when the queue empties, so only a lock that stays busy until the turn is left free.
     pub(super) fn plan_first_turn(&mut self, at: NodeTime, others: OtherLibraries) {
         let rest_us = match others {
             OtherLibraries::Absent => return,
@@ -59,8 +61,9 @@ impl Row {
         }
     }
 
-    /// Plans the next turn after one in which no waiter saw them take the lock. The more recently
-    /// they were seen, the sooner it comes. After a minute they are forgotten.
+    /// Plans the next turn of other libraries, after a turn in which no waiter saw them take the
+    /// lock. The more recently they were seen, the sooner it comes. After a minute they are
+    /// forgotten.
     fn plan_next_turn(&mut self, at: NodeTime, others: OtherLibraries) {
         let now_ms = at.wall_us / 1_000;
         let age_ms = self.score(&seen()).map(|seen| (TOMBSTONES + now_ms).saturating_sub(seen));
@@ -80,9 +83,9 @@ impl Row {
         self.add((at.wall_us + after_us).min(Ticket::LAST.get()), OTHERS.as_bytes().to_vec());
     }
 
-    /// Begins or continues the turn of other libraries, which is first in the queue with this
-    /// score: their place, or the end of a turn that has begun. Returns how long the lock stays
-    /// free for them, in milliseconds. `None` if it need not.
+    /// Begins or continues the turn of other libraries, whose member was first in the queue.
+    /// `score` is the member's ticket, or the end of a turn that has begun. Returns how long the
+    /// lock stays free for them, in milliseconds, or `None` if it need not stay free.
     pub(super) fn turn_of_others(
         &mut self,
         at: NodeTime,
@@ -96,7 +99,8 @@ impl Row {
         }
         let now_ms = at.wall_us / 1_000;
         let ends = if score >= FIRST_TICKET {
-            // A lock that was found free has not kept them out.
+            // A lock that was found free has not kept other libraries out, so they need no turn
+            // unless a waiter has seen them.
             if self.score(&seen()).is_none() && self.lock.is_none() {
                 return None;
             }
@@ -117,18 +121,21 @@ impl Row {
     }
 }
 
-/// The answer to a client that asks for the lock during their turn.
+/// Returns the holder to report to a client that asks for the lock during the turn of other
+/// libraries.
 pub(super) fn held_by_others(left_ms: u64) -> Held {
     let ttl_left = TtlLeft::Ends(std::time::Duration::from_millis(left_ms));
     Held { holder: Holder::from_value(OTHERS.as_bytes()), ttl_left }
 }
 
-/// Whether no client of ours holds the lock: our tokens have an `@` behind 32 digits.
+/// Whether the lock's key holds a string of another library. Our tokens have an `@` after 32
+/// digits.
 pub(super) fn is_of_others(lock: &Stored) -> bool {
     matches!(&lock.value, StoredValue::Bytes(value) if value.get(32) != Some(&b'@'))
 }
 
-/// Records when the lock was last seen held by another library, like a tombstone.
+/// Returns the queue member whose score records when a waiter last saw another library hold the
+/// lock. It has the form of a tombstone.
 fn seen() -> Vec<u8> {
     tombstone(OTHERS)
 }

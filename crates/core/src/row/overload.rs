@@ -1,4 +1,5 @@
-//! Wasted grants, and the tickets of newcomers. `lib/overload.lua` explains the rule.
+//! Detects an overload, and computes the tickets of new waiters. `lib/overload.lua` explains the
+//! rule.
 
 use std::time::Duration;
 
@@ -9,30 +10,33 @@ use crate::{
     queue::{DRAWS, OTHERS, OVERLOAD, TOMBSTONES, WASTED},
 };
 
-/// The last digit of an overload's end. Earlier releases write a higher one while their draws rest.
+/// The last digit of the score of `OVERLOAD` while new waiters draw head starts. Earlier releases
+/// write a higher digit while they suspend the draws.
 const OVERLOADED: u64 = CROWD_TIMEOUTS as u64;
 
 const WASTED_IN_A_ROW: u64 = 3;
 
-/// Longer than a drawn ticket stays in the queue.
+/// How far the score of `DRAWS` lies in the future: longer than a ticket with a head start stays in
+/// the queue.
 const DRAWS_MS: u64 = 160_000;
 
 impl Row {
-    /// The mean head start of a newcomer, while newcomers draw.
+    /// Returns the mean head start of a new waiter; `None` unless the lock is overloaded.
     pub(super) fn spread(&self, at: NodeTime) -> Option<Duration> {
         self.spread_ms(at).map(Duration::from_millis)
     }
 
-    /// Whether newcomers draw, or did so a moment ago. Draws prevent wasted grants, so a lasting
-    /// overload alternates between draws and the arrival order.
+    /// Whether new waiters draw head starts, or did so a moment ago. Head starts prevent the wasted
+    /// grants that signal an overload, so a lasting overload alternates between head starts and the
+    /// arrival order.
     pub(super) fn is_overloaded(&self, at: NodeTime) -> bool {
         let mark = self.time_of(OVERLOAD);
         let ends = mark - mark % 10;
         mark % 10 >= OVERLOADED && ends.abs_diff(wall_ms(at)) <= millis(MAX_SPREAD)
     }
 
-    /// The ticket of a caller that has none. `backdate_us` is the time by which its client has placed
-    /// it before now.
+    /// Returns the ticket for a caller that has none. `backdate_us` is how far its client asks to
+    /// backdate the ticket.
     pub(super) fn new_ticket(
         &mut self,
         at: NodeTime,
@@ -41,7 +45,7 @@ impl Row {
     ) -> u64 {
         let spread_ms = self.spread_ms(at).filter(|_| !is_patient(token.as_bytes()));
         let placed = backdate_us.map(|backdate_us| at.wall_us.saturating_sub(backdate_us));
-        // The next turn of other libraries may be two seconds ahead.
+        // Skip the entry of other libraries, whose next turn may be planned seconds ahead.
         let last = self.entries().rfind(|(_, member)| member != OTHERS.as_bytes()).cloned();
         let drawn = match (spread_ms, placed) {
             (None, Some(placed)) => return placed,
@@ -51,7 +55,8 @@ impl Row {
                 wall_ms(at).saturating_sub(head_start_ms(spread_ms, token)) * 1_000
             }
         };
-        // Earlier releases always join at the end, where nobody is served under overload.
+        // Earlier releases always join at the end, where nobody is served under overload. So move
+        // the last waiter up behind the caller, unless it has a head start or can wait long.
         if let Some((score, member)) = last
             && !score.is_multiple_of(1_000)
             && score > drawn + 1_000
@@ -62,12 +67,14 @@ impl Row {
         drawn
     }
 
-    /// Whether a ticket of whole milliseconds counts as drawn.
+    /// Whether the queue may have tickets with a head start. A ticket of whole milliseconds then
+    /// counts as having one.
     pub(super) fn has_draws(&self) -> bool {
         self.score(DRAWS.as_bytes()).is_some()
     }
 
-    /// Begins or prolongs an overload if the report is a crowd's, or completes a row of wasted grants.
+    /// Handles a client's report of timeouts. The report begins or prolongs an overload if many
+    /// callers have timed out, or if the time of `WASTED_IN_A_ROW` consecutive holders has run out.
     pub(super) fn count_timeouts(&mut self, at: NodeTime, timeouts: Timeouts, is_holder: bool) {
         let begins = match timeouts.count {
             0 => false,
@@ -82,7 +89,7 @@ impl Row {
         self.add(TOMBSTONES + wall_ms(at) + DRAWS_MS, DRAWS.into());
     }
 
-    /// Ends a row of wasted grants.
+    /// Resets the count of consecutive wasted grants, since a holder has finished in time.
     pub(super) fn record_finished_hold(&mut self) {
         self.remove(WASTED.as_bytes());
     }
@@ -106,7 +113,7 @@ impl Row {
     fn spread_ms(&self, at: NodeTime) -> Option<u64> {
         let mark = self.time_of(OVERLOAD);
         let left_ms = mark.saturating_sub(OVERLOADED + wall_ms(at));
-        // More remains only if the clock has stepped back.
+        // More than `MAX_SPREAD` remains only if the clock has stepped back.
         (mark % 10 == OVERLOADED && (1..=millis(MAX_SPREAD)).contains(&left_ms)).then_some(left_ms)
     }
 
@@ -115,7 +122,8 @@ impl Row {
     }
 }
 
-/// A score for this time, with a digit in place of its last one.
+/// Returns a score in the range of tombstones for the time `ms`, with its last digit replaced by
+/// `digit`.
 const fn mark_of(ms: u64, digit: u64) -> u64 {
     TOMBSTONES + ms - ms % 10 + digit
 }
@@ -125,7 +133,8 @@ fn is_patient(member: &[u8]) -> bool {
     member.starts_with(PATIENT.as_bytes())
 }
 
-/// Draws from the first digits of the token, which are random.
+/// Returns a waiter's head start in milliseconds, computed from the first digits of its lock token,
+/// which are random.
 #[expect(
     clippy::cast_possible_truncation,
     clippy::cast_precision_loss,

@@ -1,5 +1,5 @@
-//! Finding out whether the first waiter runs, while it does not fit and a share behind it does.
-//! `lib/question.lua` explains the rule.
+//! A liveness check of the first waiter, for when it cannot enter the group but a share behind it
+//! could. The check is called a *question*. `lib/question.lua` explains the rule.
 
 use super::{
     NodeTime, Row,
@@ -7,7 +7,7 @@ use super::{
 };
 use crate::{Channel, Token, Ttl, queue::TOMBSTONES};
 
-/// A question to the first waiter.
+/// A pending liveness check of the first waiter, which answers by repeating its request.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Question {
     /// The time until the waiter is skipped, or asked again.
@@ -16,15 +16,16 @@ pub(super) struct Question {
 }
 
 impl Outbox<'_> {
-    /// Tells a waiter to ask again after this time, without a suspect.
+    /// Tells a waiter to repeat its request after `after_ms`, without blaming any client as
+    /// suspect.
     pub(super) fn remind(&mut self, token: &str, to: Channel, after_ms: u64) {
         self.notify_watch(token, to, &Channel::no_suspect(), after_ms);
     }
 }
 
 impl Row {
-    /// Removes the first waiter if its answer is overdue, and all other waiters of its connection.
-    /// Returns whether it was overdue.
+    /// Removes the waiters of the first waiter's connection, except `me`, if the first waiter has
+    /// not answered its liveness check in time. Returns whether the answer was overdue.
     pub(super) fn skip_if_silent(
         &mut self,
         at: NodeTime,
@@ -43,7 +44,8 @@ impl Row {
         true
     }
 
-    /// Tells the first waiter to ask again, at most once in the time that it has to answer.
+    /// Starts a liveness check: tells the first waiter to repeat its request, unless an earlier
+    /// check is still pending. Returns the new or pending check.
     pub(super) fn question(
         &mut self,
         at: NodeTime,
@@ -54,7 +56,7 @@ impl Row {
         let score = self.score(entry)?;
         let time_at = |score| self.time_to_answer(at, &question_mark(entry, score), grant_ttl);
         let allowed_ms = provisional_ms(grant_ttl);
-        // More remains only if the clock has stepped back.
+        // More than `allowed_ms` remains only if the clock has stepped back.
         if let Some(left_ms) = time_at(score).or_else(|| time_at(score + 1))
             && (1..=allowed_ms).contains(&left_ms)
         {
@@ -65,8 +67,8 @@ impl Row {
         let mut placed = raised;
         let neighbours = self.members().range((score, Vec::new())..(raised + 1, Vec::new()));
         if neighbours.count() > 1 || raised >= TOMBSTONES {
-            // With a tie, the next waiter might come first. This round gives the waiter a lower
-            // ticket, and counts as answered.
+            // With a higher score, the waiter might tie with the next one and fall behind it. So
+            // lower its score instead; this check then counts as answered.
             placed = score.saturating_sub(1);
             raised = placed + 1;
         }
@@ -77,12 +79,14 @@ impl Row {
         Some(Question { left_ms: allowed_ms, is_new: true })
     }
 
-    /// The milliseconds until the answer to the question with this mark is due; 0 from then on.
+    /// Returns the milliseconds until the waiter must have answered the liveness check that `mark`
+    /// records; 0 if it is overdue, and `None` without that mark.
     fn time_to_answer(&self, at: NodeTime, mark: &[u8], grant_ttl: Ttl) -> Option<u64> {
         let due = self.score(mark)?.saturating_add(provisional_ms(grant_ttl));
         Some(due.saturating_sub(TOMBSTONES + at.wall_us / 1_000))
     }
 }
 
-/// The shortest time that a message to a successor watch names.
+/// The delay in a message that tells a waiter to repeat its request at once: the shortest that a
+/// message names.
 const AT_ONCE_MS: u64 = 1;

@@ -23,7 +23,7 @@ pub(super) enum Served {
     Me,
     Nobody,
     Waiter,
-    /// It stays free for clients of other libraries for so many milliseconds.
+    /// The lock stays free for clients of other libraries for this many milliseconds.
     Others(u64),
     /// Many dead waiters were removed, and there are more.
     More,
@@ -41,7 +41,8 @@ impl Served {
     }
 }
 
-/// What a release takes out of the queue, and what it leaves there.
+/// The arguments of a release that concern the queue: the entries to remove, whether to leave a
+/// tombstone, and the timeouts to report.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Leaver<'a> {
     pub(super) token: &'a Token,
@@ -67,7 +68,8 @@ impl Outbox<'_> {
         received
     }
 
-    /// Makes a waiter a successor watch. Returns whether the message was sent.
+    /// Makes a waiter a successor watch: tells it to poll after `grant_ttl_ms`, when the grant to
+    /// the channel `granted` ends. Returns whether the message was sent.
     pub(super) fn notify_watch(
         &mut self,
         token: &str,
@@ -120,8 +122,8 @@ pub(super) fn provisional_ms(grant_ttl: Ttl) -> u64 {
 }
 
 impl Row {
-    /// Whether an entry with this score is too old for the TTL that it asks for. `lib/entries.lua`
-    /// has the reasons.
+    /// Whether an entry with this score is too old to be granted its full TTL, since its client may
+    /// have died. It then gets a short provisional grant. `lib/entries.lua` has the reasons.
     fn is_outdated(&self, at: NodeTime, score: u64, grant_ttl: Ttl) -> bool {
         let age = Duration::from_micros(at.wall_us.saturating_sub(score));
         let is_drawn = score.is_multiple_of(1_000) && self.has_draws();
@@ -151,7 +153,8 @@ impl Row {
         let score = known.unwrap_or_else(|| self.new_ticket(at, token, waiter_info.backdate_us()));
         // Another program may have written any score, and an entry must not look like a tombstone.
         let ticket = Ticket::new(score).unwrap_or(Ticket::LAST);
-        // A waiter that has missed a reply may not know its ticket, and still answers a question.
+        // This request answers a pending liveness check, so its mark is removed. That holds even
+        // for a waiter that has missed a reply and does not know its ticket.
         let mark = question_mark(&member, ticket.get());
         self.add(ticket.get(), member);
         if old.is_some() || waiter_info.ticket.is_some() {
@@ -165,7 +168,8 @@ impl Row {
         self.rank(&entry.member(token))
     }
 
-    /// The same without the turn of other libraries, which do not wait.
+    /// The number of waiters before this one, if it is in the queue. The entry of other libraries
+    /// is not counted, since they do not wait.
     pub(super) fn waiters_before(&self, token: &Token, entry: &Entry) -> Option<u64> {
         let position = self.position(token, entry)?;
         let others = self.rank(OTHERS.as_bytes()).filter(|others| *others < position);
@@ -196,7 +200,8 @@ impl Row {
             return;
         }
         let now_ms = at.wall_us / 1_000;
-        // As in the script, the new one comes first, so the queue never loses its TTL.
+        // As in the script, add the new tombstone before removing old ones, so that the queue never
+        // becomes empty and loses its TTL.
         self.add(TOMBSTONES + now_ms, tombstone(token.as_str()));
         self.remove_old_tombstones(at);
         if held {
@@ -229,7 +234,8 @@ impl Row {
             self.record_finished_hold();
         }
         if timeouts.is_some_and(|timeouts| timeouts.count >= CROWD_TIMEOUTS) {
-            // The crowd's next caller is about to join. The mark may have created the queue anew.
+            // The reporting client has many callers, and the next is about to join, so the overload
+            // stays. Recording it may have created the queue's key anew, without a TTL.
             let has_no_ttl = self.queue.as_ref().is_some_and(|queue| queue.ends_ms.is_none());
             if has_no_ttl && !self.queue_is_foreign() {
                 self.keep_queue(at, 0);
@@ -301,9 +307,9 @@ impl Row {
         Served::More
     }
 
-    /// Removes the waiters of a connection that has let a grant expire or has not
-    /// answered a question, wherever they stand. Each is told to ask again: if the process runs,
-    /// their tickets bring them back.
+    /// Removes the waiters of a suspect connection, wherever they stand in the queue. A connection
+    /// is suspect if it has let a grant expire or has not answered a liveness check. Each waiter is
+    /// told to ask again: if the process runs, their tickets bring them back.
     pub(super) fn remove_suspect(
         &mut self,
         suspect: Option<&Channel>,
@@ -324,8 +330,9 @@ impl Row {
         }
     }
 
-    /// Names the successor watches of a hand-over. A caller that waits is one of them, since it is
-    /// known to run, while the next waiter may be stopped, too.
+    /// Appoints the successor watches of a hand-over: waiters that poll when the grant ends, in
+    /// case the new holder is stopped. A caller that waits is one of them, since it is known to
+    /// run, while the next waiter may be stopped, too.
     pub(super) fn watch_hand_over(
         &mut self,
         me: Option<&Token>,
@@ -345,8 +352,8 @@ impl Row {
         }
     }
 
-    /// Makes the next live waiter poll after this time, for which no waiter gets the lock. Returns
-    /// whether there is one.
+    /// Tells the next live waiter to poll after `after_ms`, during which no waiter gets the lock.
+    /// Returns whether there is such a waiter.
     pub(super) fn name_successor_watch(
         &mut self,
         me: Option<&Token>,
@@ -357,9 +364,10 @@ impl Row {
         self.find_successor_watch(FAR_WATCH_CANDIDATES, me, &nobody, after_ms, outbox).is_some()
     }
 
-    /// Notifies the first live waiter of another connection than `granted` among `most` entries,
-    /// or else the last waiter. If that is the caller itself, it is notified too, so that it learns
-    /// the suspect. Returns its token.
+    /// Tells one waiter to poll when the grant to the channel `granted` ends, and returns its
+    /// token. It chooses the first live waiter with another channel among the first `most` entries,
+    /// or else the last waiter, if that has another channel. If the chosen waiter is the caller
+    /// itself, it is notified too, so that it learns which channel to suspect.
     pub(super) fn find_successor_watch(
         &mut self,
         most: usize,
@@ -368,7 +376,8 @@ impl Row {
         grant_ttl_ms: u64,
         outbox: &mut Outbox<'_>,
     ) -> Option<String> {
-        // As in the script, which does not parse the members that it skips.
+        // Search for the channel as a substring, like the script, which does not parse the members
+        // that it skips.
         let word = format!(" {granted} ");
         let is_skipped = |member: &[u8]| {
             member == OTHERS.as_bytes()
@@ -489,12 +498,14 @@ pub(super) fn tombstone(token: &str) -> Vec<u8> {
     [b"!", token.as_bytes()].concat()
 }
 
-/// The mark of a question that a waiter has not answered while it has this score.
+/// Returns the queue member that records a liveness check of the waiter with this entry. The check
+/// counts as unanswered while the waiter has this score.
 pub(super) fn question_mark(entry: &[u8], score: u64) -> Vec<u8> {
     [b"!", entry, b" ", score.to_string().as_bytes()].concat()
 }
 
-/// The second mark, for a token that held the lock when it was released.
+/// Returns the queue member, beside the tombstone, which records that the released token held the
+/// lock.
 fn released(token: &Token) -> Vec<u8> {
     [b"!", token.as_bytes(), b" released"].concat()
 }

@@ -10,10 +10,10 @@ use crate::{
     queue::FAR_WATCH_CANDIDATES,
 };
 
-/// How often a first waiter asks behind one of our tokens.
+/// How often the first waiter polls while a tenure client holds the lock.
 const OWN_POLL_MS: u64 = 1_000;
 
-/// The same behind another library.
+/// How often the first waiter polls while another library holds the lock.
 const FOREIGN_POLL_MS: u64 = 100;
 
 impl Row {
@@ -45,9 +45,10 @@ impl Row {
         reply
     }
 
-    /// The first waiter has left, and with it the polls that find the end of a minimum hold, of
-    /// another library's hold, or of their turn. The next one is told to ask when that poll would
-    /// have been due, and not at once, so waiters that leave one after the other cause no requests.
+    /// Tells the next waiter to poll, after the first waiter has left. The queue relies on the
+    /// first waiter's polls to notice the end of a minimum hold, or of another library's hold or
+    /// turn. The next waiter polls when such a poll would have been due, and not at once, so
+    /// waiters that leave one after the other cause no requests.
     fn remind_next_waiter(&mut self, at: NodeTime, outbox: &mut Outbox<'_>) {
         let is_ours = self.lock.as_ref().is_some_and(|stored| !is_of_others(stored));
         let mut after_ms = if is_ours { OWN_POLL_MS } else { FOREIGN_POLL_MS };
@@ -77,8 +78,8 @@ impl Row {
         }
     }
 
-    /// Releases the lock if the token holds it, or in any case without a token, and hands it to the
-    /// next waiter. `own` is the channel over which the token has waited.
+    /// Releases the lock and hands it to the next waiter: if `token` holds the lock, or from any
+    /// holder if `token` is `None`. `own` is the channel over which the token has waited.
     pub(super) fn release(
         &mut self,
         at: NodeTime,
@@ -106,8 +107,9 @@ impl Row {
         Reply::Released(Released { release, next })
     }
 
-    /// Keeps the lock for a while if the token holds it. `None` if it does not, and has not done
-    /// this before.
+    /// Replaces the holder's token by the cool-down's placeholder, which keeps the lock for a
+    /// while. Returns `None` if the key holds neither the token nor the placeholder of an earlier
+    /// call.
     fn cool_down(
         &mut self,
         at: NodeTime,

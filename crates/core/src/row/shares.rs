@@ -13,10 +13,12 @@ use crate::{
     RenewalAnswer, Reply, Share, Token, Ttl, TtlLeft, WaiterInfo, share::SHARED,
 };
 
-/// Waiters that one op examines. Each one that it admits goes on with the next.
+/// The most waiters that one op examines for admission. Each admitted waiter continues the
+/// admission when it confirms its share.
 const MAX_EXAMINED: usize = 8;
 
-/// Entries among which one op looks for a share that fits.
+/// The most queue entries that one op searches for a share that would fit, but is held up by the
+/// first waiter.
 const MAX_HINDERED: usize = 64;
 
 /// Why an admission of waiters has stopped.
@@ -35,12 +37,12 @@ enum Stop {
 /// The caller of an op that admits waiters.
 #[derive(Clone, Copy, Default)]
 struct Caller<'a> {
-    /// Its token, if it wants a share.
+    /// The caller's lock token, if it wants a share.
     me: Option<&'a Token>,
-    /// The channel over which it has waited.
+    /// The channel over which the caller has waited.
     own: Option<&'a Channel>,
     suspect: Option<&'a Channel>,
-    /// Whether an earlier reply has told it its place.
+    /// Whether an earlier reply has given the caller its ticket.
     has_ticket: bool,
 }
 
@@ -118,7 +120,8 @@ impl Row {
         }
     }
 
-    /// The holder, and when a share should ask again: each share that ends may make room.
+    /// Returns the holder to report to a refused share. While a group holds the lock, the TTL is
+    /// that of the share that ends first, since each share that ends may make room.
     fn held_for_share(&self, at: NodeTime) -> Option<Held> {
         let mut held = held(self.lock.as_ref()?, at);
         if self.is_shared()
@@ -174,8 +177,8 @@ impl Row {
         Reply::Renewed(answers)
     }
 
-    /// Releases a share. `None` if neither a group nor the share's writer holds the lock, so that
-    /// it is released like any other token.
+    /// Releases a share. Returns `None` if the lock is held neither by a group nor by the writer
+    /// that was downgrading to this share. The token must then be released like any other.
     pub(super) fn release_share(
         &mut self,
         at: NodeTime,
@@ -183,7 +186,7 @@ impl Row {
         outbox: &mut Outbox<'_>,
     ) -> Option<Reply> {
         let Leaver { token, entries, .. } = leaver;
-        // Its downgrade has not arrived.
+        // The token's owner still holds the exclusive lock if its downgrade has not arrived.
         let is_writer = self.has_value(Share::split(token.as_str()).0);
         if !is_writer && !self.is_shared() {
             return None;
@@ -254,7 +257,8 @@ impl Row {
         let admitted = self.admit(at, caller, outbox);
         let lock_ms = self.cover(at).unwrap_or_default();
         self.set_fencing_token(at, lock_ms, outbox.policy.retention, fencing_token);
-        // Nobody else would go on to the live waiters behind many dead ones.
+        // Have the caller repeat its request, since nobody else would reach the live waiters behind
+        // many dead ones.
         if admitted == (Stop::More, false) {
             return Reply::More;
         }
@@ -263,10 +267,12 @@ impl Row {
     }
 
     /// Removes shares that have ended. Then gives waiters provisional shares in their order, while
-    /// they fit, and removes dead and silent ones. Also returns whether a waiter got a share.
+    /// they fit, and removes those that are dead or have missed a liveness check. Returns why it
+    /// stopped, and whether a waiter got a share.
     fn admit(&mut self, at: NodeTime, caller: Caller<'_>, outbox: &mut Outbox<'_>) -> (Stop, bool) {
         let ended = self.remove_ended(at);
-        // A share that was not released may be the provisional grant of the suspect.
+        // A share that expired without a release may be the provisional grant of the suspect
+        // connection, whose client is then probably stopped.
         if ended > 0 && caller.me.is_some() {
             self.remove_suspect(caller.suspect, caller.me, outbox);
         }
@@ -278,7 +284,8 @@ impl Row {
         // A first waiter that does not fit, while there is room for others.
         let mut head = None;
         for _ in 0..MAX_EXAMINED.min(outbox.most) {
-            // As behind any holder, dead waiters stay until their turn comes.
+            // While the group is full, dead waiters stay in the queue until their turn comes, as
+            // they do behind an exclusive holder.
             if self.is_full() {
                 stop = Stop::Blocked;
                 break;
@@ -319,17 +326,18 @@ impl Row {
         if let Some((channel, grant_ttl)) = &granted {
             self.watch_hand_over(caller.me, caller.own, channel, grant_ttl.as_millis(), outbox);
         }
-        // This comes last, since a waiter follows its latest message, and the first must answer at
-        // once.
+        // The liveness check comes last, since a waiter obeys its latest message, and the first
+        // waiter must answer at once.
         if let Some(head) = head {
             self.watch_head(at, &head, caller, outbox);
         }
         (stop, granted.is_some())
     }
 
-    /// Asks the first waiter whether it runs, if it keeps out a share of another connection. That
-    /// share is told when to come back. So is the caller, since that share may be stopped too; but
-    /// only when it arrives or causes the question, so that not all waiters come back each time.
+    /// Checks that the first waiter is still running, if it holds up a share of another connection
+    /// that would fit. That share's waiter is told when to ask again. So is the caller, since that
+    /// waiter may be stopped too; but only if the caller has just arrived or started the check, so
+    /// that not all waiters come back each time.
     fn watch_head(
         &mut self,
         at: NodeTime,
@@ -373,5 +381,6 @@ impl Row {
     }
 }
 
-/// The fencing token in the message to a share, which gets its real one when it confirms the grant.
+/// The placeholder for the fencing token in a grant message to a share, which gets its real fencing
+/// token when it confirms the grant.
 const NO_FENCING_TOKEN: FencingToken = FencingToken::FIRST;

@@ -19,8 +19,8 @@
 --         {request, 'more'} many dead waiters were removed, or NX has failed: ask again at once
 --         {request, 'fault', 'type' | 'value' | 'exhausted' | 'queue'}
 --         with a proposal, each has two more fields: last number or '', clock (us)
--- Atomic  because the number and the queue must belong to the same grant. Some servers let other
---         clients run between two calls of a script, so a free lock is still taken with NX.
+-- Atomic  because the fencing token and the queue must belong to the same grant. Some servers let
+--         other clients run between two calls of a script, so a free lock is still taken with NX.
 local request, token, ttl, fence_ttl = ARGV[1], ARGV[2], ARGV[3], ARGV[4]
 local proposal = ARGV[6] ~= '' and ARGV[6]
 local proves_rights = ARGV[11] == 'prove'
@@ -50,8 +50,9 @@ if waits and is_plain and string.find(ttl, '^[1-9]%d*$') then
   if queued then return queued end
 end
 
--- All other cases. Lua creates functions each time that it reaches them, and clears a slot for each
--- local name. So the usual cases pay nothing for the libraries in here.
+-- Handles all other cases. Lua creates functions each time that it reaches them, and clears a slot
+-- for each local name. So the libraries are included in here, where the usual cases pay nothing for
+-- them.
 local function in_general()
   require 'lib/arguments'
   require 'lib/rights'

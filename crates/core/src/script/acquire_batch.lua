@@ -20,11 +20,12 @@ require 'lib/batch'
 local clock = clock_digits()
 local replies = {request, clock}
 
--- Whether all locks are the usual case: each is free, has no queue, and gets a usual number.
+-- Whether all locks can take the fast path: each is free, has no queue, and can get the proposal or
+-- the clock as its fencing token.
 local function are_usual()
   if ARGV[7] == '1' or redis.call('EXISTS', unpack(KEYS, 1, 2 * count)) > 0 then return false end
   local last_numbers = get_all(FENCES + 1, FENCES + count)
-  -- Locks of one earlier batch have the same last number, so one check serves them all.
+  -- Locks of one earlier batch have the same last fencing token, so one check serves them all.
   local usual_after = {}
   local strings = count
   for i = 1, count do
@@ -36,7 +37,8 @@ local function are_usual()
     end
     if not last then strings = strings - 1 end
   end
-  -- MGET does not tell another type from a missing key.
+  -- MGET returns nil for a key of another type as for a missing key, so EXISTS must rule out other
+  -- types.
   return strings == count
     or strings == redis.call('EXISTS', unpack(KEYS, FENCES + 1, FENCES + count))
 end

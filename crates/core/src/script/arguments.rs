@@ -7,10 +7,10 @@ use crate::{
     WriteRecord, wire,
 };
 
-/// Receives the next words of a request.
+/// A callback that receives the next keys or arguments of a request.
 pub(super) type WordSink<'a> = &'a mut dyn FnMut(&[CallWord<'_>]);
 
-/// The keys that a check adds.
+/// The keys that a marker check adds to a script's own.
 pub(super) const KEYS_OF_CHECK: [CallWord<'static>; 2] =
     [Bytes(ReplicaHistory::RECEIPT_KEY), Bytes(MARKER_KEY)];
 
@@ -55,8 +55,8 @@ pub(super) fn keys(op: &Op, add: WordSink<'_>) {
     }
 }
 
-/// Lists the op's own arguments, without the request number and those of a check. `proves_rights`:
-/// a script that begins a lease first checks the user's permissions.
+/// Lists the op's own arguments, without the request number and those of a marker check. If
+/// `proves_rights` is set, a script that begins a lease first checks the user's permissions.
 pub(super) fn of_op(op: &Op, proves_rights: bool, add: WordSink<'_>) {
     let prove = proves_rights.then_some(Bytes(b"prove")).into();
     match op {
@@ -167,7 +167,7 @@ pub(super) fn of_op(op: &Op, proves_rights: bool, add: WordSink<'_>) {
     }
 }
 
-/// The arguments that a check adds.
+/// The arguments that a marker check adds to a script's own.
 pub(super) fn of_check(check: &MarkerCheck) -> [CallWord<'_>; 5] {
     let MarkerCheck { span_ms, client_ms, database, is_durable, mode } = check;
     let mode: &[u8] = match mode {
@@ -178,13 +178,14 @@ pub(super) fn of_check(check: &MarkerCheck) -> [CallWord<'_>; 5] {
     [Number(*span_ms), Number(*client_ms), Number(*database), is_durable.into(), Bytes(mode)]
 }
 
-/// The TTL of the fence key of a lock with this TTL. The client adds it up, since a script would
-/// take as long for that as for a command.
+/// Returns the TTL of the fence key: the lock's TTL plus the retention. The client computes the
+/// sum, which would take a script as long as a command.
 pub(super) const fn fence_ttl(ttl: Ttl, retention: Retention) -> CallWord<'static> {
     Number(ttl.as_millis() + retention.as_millis())
 }
 
-/// Each argument takes some of the server's time, even an empty one.
+/// Drops the empty arguments at the end. Each argument takes some of the server's time, even an
+/// empty one.
 fn without_empty_end<'a>(mut words: &'a [CallWord<'a>]) -> &'a [CallWord<'a>] {
     while let [rest @ .., Bytes([])] = words {
         words = rest;

@@ -22,15 +22,16 @@ pub struct Batch<'a> {
     members: Vec<Member<'a>>,
 }
 
-/// What the ops of a batch must agree on, since its script gets that only once.
+/// The arguments that all ops of a batch must have in common, since the script gets them only once.
 #[derive(Debug, PartialEq, Eq)]
 struct Shared<'a> {
-    /// `None` for releases.
+    /// The TTL of the acquisitions; `None` in a batch of releases.
     ttl: Option<Ttl>,
     policy: Policy,
     entry: Option<&'a Entry>,
     has_fencing_tokens: bool,
-    /// Without the client's clock: that of the first op is the earliest, and serves all.
+    /// The marker check, with the client's clock set to zero so that ops can be compared. The batch
+    /// sends the clock of its first op, which is the earliest.
     check: Option<MarkerCheck>,
 }
 
@@ -45,7 +46,8 @@ struct Member<'a> {
 }
 
 impl<'a> Batch<'a> {
-    /// Such a script blocks a server for about 0.3 ms, or 2 ms if all its locks are contended.
+    /// The most ops in one batch. Such a script blocks a server for about 0.3 ms, or 2 ms if all
+    /// its locks are contended.
     pub const MAX_OPS: usize = 64;
 
     /// Whether an op can be in a batch: a caller's first attempt, or a plain release.
@@ -96,7 +98,8 @@ impl<'a> Batch<'a> {
         }
     }
 
-    /// Lists the words that follow the script, as its header gives them.
+    /// Passes the key count, the keys and the arguments to `add`, in the order of the script's
+    /// header.
     pub(super) fn list(&self, request: u64, add: WordSink<'_>) {
         let Shared { ttl, policy, entry, .. } = self.shared;
         let members = || self.members.iter();
@@ -130,7 +133,8 @@ impl<'a> Batch<'a> {
     }
 }
 
-/// `1` or `0`. The client finds this out, since it takes longer in Lua.
+/// Returns `1` if a lock occurs twice in the batch, else `0`. The client checks this, since it
+/// takes longer in Lua.
 fn repeats_a_lock(batch: &Batch<'_>) -> String {
     let mut keys: Vec<_> = batch.members.iter().map(|member| member.key.as_bytes()).collect();
     keys.sort_unstable();
@@ -138,7 +142,8 @@ fn repeats_a_lock(batch: &Batch<'_>) -> String {
     u8::from(keys.len() < batch.members.len()).to_string()
 }
 
-/// The script compares them as one string, which costs the server less than a word for each.
+/// Joins the lock tokens with spaces. The script compares them as one string, which costs the
+/// server less than an argument for each.
 fn joined_tokens(batch: &Batch<'_>) -> String {
     let tokens: Vec<_> = batch.members.iter().map(|member| member.token.as_str()).collect();
     tokens.join(" ")
@@ -155,7 +160,8 @@ fn joined_fencing_tokens(batch: &Batch<'_>) -> String {
     joined
 }
 
-/// What an op would share with others, and its own part; `None` if it needs a script of its own.
+/// Splits an op into the arguments that a batch has in common, and the op's own. Returns `None` if
+/// the op cannot be batched.
 fn split(op: &Op) -> Option<(Shared<'_>, Member<'_>)> {
     if op.is_of_share() {
         return None;

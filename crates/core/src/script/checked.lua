@@ -25,7 +25,7 @@ end
 local arguments = {}
 for i = 1, own do arguments[i] = ARGV[i] end
 local reply = script(arguments)
--- The short reply of a grant has no room for more fields.
+-- The short reply of a grant is one string, so expand it into a table before adding fields.
 if type(reply) == 'string' then reply = {ARGV[1], 'granted', string.match(reply, ' (.*)')} end
 if reply.err then return reply end
 reply[#reply + 1] = word

@@ -1,4 +1,5 @@
--- If the token holds the lock, raises the last number to at least this one, and returns it.
+-- If the lock token holds the lock, raises the last fencing token to at least the given one, and
+-- returns the result.
 --
 -- KEYS    1 lock, 2 fence, 3 queue
 -- ARGV    1 request number, 2 token, 3 number, 4 TTL (ms), 5 retention of the fence key (ms)
@@ -7,8 +8,8 @@
 --         {request, clock (us), 'held', value at the lock, ms left or -1}
 --         {request, clock (us), 'type', type at the lock, ms left or -1}
 --         {request, clock (us), 'fault', 'type' | 'value' | 'ahead'}
--- Atomic  because another client could take the lock with the same number between the comparison
---         and the SET.
+-- Atomic  because another client could take the lock with the same fencing token between the
+--         comparison and the SET.
 require 'lib/primary'
 require 'lib/votes'
 

@@ -20,9 +20,9 @@ local command_count = #KEYS - 2 * locks - (receipt and 1 or 0)
 
 local MAX_ARGUMENTS = 7000 -- `unpack` fails at 8000 values
 
--- The commands, each with the number of its arguments after the key; -N means at least N - 1.
--- Each has one key, so none can touch a key outside KEYS. A script that does so can break a cluster
--- node for all later scripts (Valkey 9.1.0).
+-- The commands that may be guarded, each with the number of its arguments after the key; -N means
+-- at least N - 1. Each has one key, so none can touch a key outside KEYS. A script that does so can
+-- break a cluster node for all later scripts (Valkey 9.1.0).
 local allowed
 if receipt then
   allowed = {
@@ -62,7 +62,8 @@ local function is_tenures(key)
   end
 end
 
--- Servers before Redis 7 cannot check a permission in advance.
+-- Whether the user may run this command. Always true before Redis 7, which cannot check a
+-- permission in advance.
 local function is_permitted(...)
   if not redis.acl_check_cmd then return true end
   -- Raises an error if the server does not have the command, as after rename-command.
@@ -90,7 +91,8 @@ if not is_permitted('get', KEYS[#KEYS]) or receipt and not is_permitted('set', r
   return redis.error_reply('NOTALLOWED the check needs GET, and a commit SET; add them to the ACL')
 end
 
--- Before all else, since a second copy may arrive after the lease has ended.
+-- Look for the receipt before checking the grant, since a resent commit may arrive after the lease
+-- has ended.
 local outcome = receipt and redis.call('GET', receipt)
 if outcome then return outcome end
 
@@ -116,7 +118,8 @@ for i = 1, locks do
     return redis.error_reply('NOLOCK this server has no trace of the lock')
   end
   local has_token = type(token) == 'string' and redis.sha1hex(token) == ARGV[2 * i + 1]
-  -- One lock token can be granted twice: by two primaries, or to a late request.
+  -- Compare the fencing token too, since one lock token can be granted twice: by two primaries, or
+  -- to a late request.
   if not has_token or fence and fence ~= ARGV[2 * i + 2] then
     return redis.error_reply('NOTHELD this server does not have the grant')
   end
@@ -144,7 +147,8 @@ if not receipt then
   return reply or for_nil
 end
 
--- A full server refuses only a script's first write: this one, or none.
+-- Write the receipt first. A server that is out of memory refuses only a script's first write, so
+-- it refuses either this one or none.
 redis.call('SET', receipt, '', 'PX', receipt_ttl)
 for i, command in ipairs(commands) do
   local failure = error_of(redis.pcall(unpack(command)))

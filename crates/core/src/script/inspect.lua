@@ -1,5 +1,5 @@
--- Reads the holder, the remaining TTL, the number of the last grant, the waiters, and what would
--- prevent the next grant.
+-- Reads the holder, the remaining TTL, the fencing token of the last grant, the waiters, and what
+-- would prevent the next grant.
 --
 -- KEYS    1 lock, 2 fence, 3 queue, 4 shares
 -- ARGV    1 request number, 2 maximum number of listed waiters, 3 '1' to answer without proof that
@@ -9,7 +9,8 @@
 --         'free' | 'held', value, ms left or -1 | 'type', type, ms left or -1}
 --         while a group holds the lock, also: shares, permits in use, {token, ms left, ...}
 --         A ticket that may have a head start begins with a minus sign.
--- Atomic  because holder, time left, number and queue must be of the same moment. Writes nothing.
+-- Atomic  because holder, time left, fencing token and queue must be of the same moment. Writes
+--         nothing.
 require 'lib/numbers'
 require 'lib/queue'
 require 'lib/shares'
@@ -17,9 +18,9 @@ require 'lib/shares'
 local request, most = ARGV[1], ARGV[2]
 
 -- Returns which kind of server this is, found by a write that changes nothing, and the refusal of
--- that write. A primary refuses it for lack of memory, replicas or disk, or for a foreign value.
--- Redis 6 names its place first: '@user_script: 7: -READONLY …'. Without the permission, no code
--- follows, but 'The user …'.
+-- that write. Even a primary refuses it for lack of memory, replicas or disk, or for a foreign
+-- value. Redis 6 puts the script's line first: '@user_script: 7: -READONLY …'. For a missing
+-- permission it gives no error code, but 'The user …', which is read as the word 'T'.
 local function source()
   local refusal = redis.pcall('ZREMRANGEBYRANK', KEYS[QUEUE], 1, 0)
   if type(refusal) ~= 'table' then return 'primary' end
@@ -38,8 +39,9 @@ local function permits_between(min, max)
   return sum
 end
 
--- The number of shares that have not ended, and their permits. The others keep their slots until a
--- script removes them. Only shares of several permits make it necessary to read one of both kinds.
+-- Returns the number of shares that have not ended, and their permits. Ended shares keep their
+-- slots until a script removes them. Only if some share has several permits must the live or the
+-- ended shares be read, whichever are fewer.
 local function count_shares()
   local now = digits(end_score(0))
   local live = redis.call('ZCOUNT', KEYS[SHARES], now, '+inf')
@@ -62,7 +64,8 @@ if type(waiting) == 'number' then
   local has_draws = #found > 0 and redis.call('ZSCORE', KEYS[QUEUE], DRAWS)
   for i = 1, #found, 2 do
     if found[i] ~= OTHERS and #waiters < 2 * most then
-      -- Others may have written long members, or scores that are not integers and so not tickets.
+      -- Other programs may have written long members, or scores that are not integers and so not
+      -- tickets.
       waiters[#waiters + 1] = string.sub(found[i], 1, 256)
       local ticket = digits(math.max(0, tonumber(found[i + 1])))
       waiters[#waiters + 1] = has_draws and ticket % 1000 == 0 and '-' .. ticket or ticket

@@ -32,10 +32,10 @@ use texts::{
 use self::{arguments::WordSink, word::CallWord};
 use crate::Op;
 
-/// What is sent for one op or one batch: a script and its words.
+/// What is sent for one op or one batch: a script with its keys and arguments.
 ///
-/// The words follow the script in `EVAL`. They are the number of keys, the keys, and the arguments,
-/// of which the first is the request number.
+/// The *words* of a call follow the script in `EVAL`. They are the number of keys, the keys, and
+/// the arguments, of which the first is the request number.
 #[derive(Debug)]
 pub struct Call<'a> {
     /// The script.
@@ -58,8 +58,9 @@ impl<'a> Call<'a> {
         Self { script: script_of(op), ops: Ops::One(op), request, proves_rights: false }
     }
 
-    /// The same for a batch. Its script must not reach a proxy that divides the keys among servers:
-    /// the server of the first key would grant locks that another server holds.
+    /// What to send for a batch under this request number. Its script must not reach a proxy that
+    /// divides the keys among servers: the server of the first key would grant locks that another
+    /// server holds.
     #[must_use]
     pub fn of_batch(batch: &'a Batch<'a>, request: u64) -> Self {
         Self { script: batch.script(), ops: Ops::Batch(batch), request, proves_rights: false }
@@ -77,7 +78,8 @@ impl<'a> Call<'a> {
         self.proves_rights
     }
 
-    /// The number of words.
+    /// The number of words that follow the script in `EVAL`: the key count, the keys and the
+    /// arguments.
     #[must_use]
     pub fn word_count(&self) -> usize {
         let mut count = 0;

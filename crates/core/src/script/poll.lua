@@ -1,5 +1,5 @@
--- Polls for waiters in queues, and keeps the queues alive. It grants nothing and changes no place:
--- a waiter that may have something to acquire gets 'go', and acquires by itself.
+-- Polls for waiters in queues, and keeps the queues alive. It grants nothing and changes no
+-- position: a waiter that may have something to acquire gets 'go', and acquires by itself.
 --
 -- KEYS    per waiter: lock, queue
 -- ARGV    1 request number, then per waiter: token, entry
@@ -21,7 +21,8 @@ local function poll(lock, queue, token, entry)
   if not at.value or at.value == token then return {'go'} end
   local position = redis.call('ZRANK', KEYS[queue], entry)
   if not position then return {'go'} end
-  -- Other libraries do not wait, though their next turn has a place.
+  -- Do not count OTHERS: other libraries do not wait, though their next turn has an entry in the
+  -- queue.
   if position > 0 and at.others == nil then at.others = redis.call('ZRANK', KEYS[queue], OTHERS) end
   if at.others and at.others < position then position = position - 1 end
   if not at.left then

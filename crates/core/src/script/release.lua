@@ -20,8 +20,9 @@
 local request, token = ARGV[1], ARGV[2]
 local number = ARGV[3] ~= '' and ARGV[3]
 
--- The usual cases: the caller has not waited, wants nothing special, and nobody waits for it. pcall:
--- a user without permission for these commands must still release the lock.
+-- The fast paths: the caller has not waited, passes no special options, and nobody waits for the
+-- lock. They use pcall, since a user without permission for these commands must still release the
+-- lock.
 require 'lib/keys'
 local is_alone = #ARGV <= 5
   and redis.pcall('EXISTS', KEYS[QUEUE]) == 0
@@ -38,7 +39,8 @@ if is_alone and redis.pcall('GETRANGE', KEYS[FENCE], '0', '255') == number then
   return request
 end
 
--- All other cases. As in acquire.lua, a case pays only for the libraries above it.
+-- Handles all other cases. As in acquire.lua, each library is included as late as possible, so that
+-- the cases before it pay nothing for it.
 local function in_general()
   require 'lib/arguments'
   local retention = given(ARGV[4]) or DEFAULT_RETENTION_MS

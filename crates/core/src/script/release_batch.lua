@@ -16,14 +16,16 @@ local has_numbers = ARGV[7] ~= ''
 require 'lib/batch'
 require 'lib/messages'
 
--- Whether the keys from `first` on have the values of a list, one for each caller.
+-- Whether the keys from index `first` on, one for each caller, hold the values in `list`, which are
+-- joined by spaces.
 local function have_values(first, list)
   -- This fails unless all are strings.
   local are_strings, joined = pcall(table.concat, get_all(first, first + count - 1), ' ')
   return are_strings and joined == list
 end
 
--- Whether each caller holds a lock for which nobody waits, and which has its number.
+-- Whether each caller holds its lock and nobody waits for it. In a quorum, each fence key must also
+-- hold the caller's fencing token.
 local function are_alone()
   return redis.pcall('EXISTS', unpack(KEYS, count + 1, 2 * count)) == 0
     and have_values(1, ARGV[6])
@@ -34,7 +36,7 @@ end
 local function notify_all_locks()
   local channels = {}
   for i = 1, count do channels[i] = 'tenure:free:' .. KEYS[i] end
-  -- pcall: a refusal lists no channel.
+  -- pcall: if the server refuses, the loop finds no channel and nobody is notified.
   local subscribers = redis.pcall('PUBSUB', 'NUMSUB', unpack(channels))
   for i = 1, #subscribers / 2 do
     if subscribers[2 * i] > 0 then publish(channels[i], 'f') end
@@ -55,7 +57,8 @@ local is_seen = {}
 return for_each_lock(count, {request}, function(i)
   local token = read_token()
   local number = read_number()
-  -- If DEL has run, it counted too few keys, so a release occurs twice. The first one is done.
+  -- If DEL has run, it deleted fewer keys than there are callers, so a lock occurs twice in the
+  -- batch. DEL has already done the first release of each lock.
   if is_deleted and not is_seen[KEYS[i]] then
     is_seen[KEYS[i]] = true
     if number then notify_all() end

@@ -15,7 +15,7 @@ require 'lib/time'
 require 'lib/raise'
 require 'lib/primary'
 
--- Why a lock is not renewed.
+-- Returns the reply that says why a lock was not renewed.
 local function failure(lock)
   local value = beginning(lock)
   if not value then return {'gone'} end

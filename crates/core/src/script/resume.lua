@@ -1,4 +1,4 @@
--- If the token holds the lock, raises its TTL, never lowers it, and returns its number.
+-- If the lock token holds the lock, raises its TTL, never lowers it, and returns its fencing token.
 --
 -- KEYS    1 lock, 2 fence, 3 queue
 -- ARGV    1 request number, 2 token, 3 TTL (ms), 4 retention of the fence key (ms), 5 'prove' or
@@ -8,8 +8,8 @@
 --         {request, 'held', value at the lock, ms left or -1}
 --         {request, 'type', type at the lock, ms left or -1}
 --         {request, 'fault', 'type' | 'value' | 'exhausted'}
--- Atomic  because the number must belong to the lease whose TTL is raised. Unlike acquire, this
---         script never creates a key, so an expired lease stays expired.
+-- Atomic  because the fencing token must belong to the lease whose TTL is raised. Unlike acquire,
+--         this script never creates a key, so an expired lease stays expired.
 require 'lib/keep'
 require 'lib/primary'
 require 'lib/rights'

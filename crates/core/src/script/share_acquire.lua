@@ -1,6 +1,6 @@
--- Takes a share if it fits and no live waiter is before it. If the token already has one, raises
--- its end: a waiter confirms its provisional share in this way. Otherwise a caller that waits joins
--- the queue.
+-- Takes a share if it fits and no live waiter is before it. If the token already has a share,
+-- extends it: a waiter confirms its provisional share in this way. Otherwise a caller that waits
+-- joins the queue.
 --
 -- KEYS    1 lock, 2 fence, 3 queue, 4 shares
 -- ARGV    those of acquire.lua, without a proposal
@@ -12,13 +12,15 @@ require 'lib/primary'
 require 'lib/values'
 require 'lib/closed_group'
 
--- When the caller should ask again: each share that ends may make room.
+-- Returns the time (ms) after which the caller should ask again: when the first share ends, since
+-- that may make room, or else when the lock expires.
 local function ms_left(value)
   local first = value == SHARED and live_shares(1)[2]
   return first and first - end_score(0) or redis.call('PTTL', KEYS[LOCK])
 end
 
--- As in acquire.lua, a case pays only for the libraries above it.
+-- Takes a share, joins the queue, or refuses. As in acquire.lua, each library is included as late
+-- as possible, so that the cases before it pay nothing for it.
 local function acquire_share(caller)
   local value, other_type = read(LOCK)
   local is_holder = is_entitled(caller.token, value)
@@ -62,7 +64,7 @@ local function acquire_share(caller)
   ticket = ticket or caller.entry and join(caller)
   if ticket and caller.proves_rights then test_channel(caller.entry) end
   if outcome == 'others' then return refuse(caller, ticket, OTHERS, turn_ms) end
-  -- A free lock has gone to a waiter.
+  -- If the lock was free, it has just gone to a waiter, so read it again.
   value = value or read(LOCK)
   return refuse(caller, ticket, value, ms_left(value))
 end
@@ -74,7 +76,8 @@ if proves_rights then
   local refusal = missing_rights(true) or replica_refusal()
   if refusal then return refusal end
 end
--- After this write, a server that is out of memory still admits waiters.
+-- This check is a write. After it, a server that is out of memory still accepts the writes that
+-- admit waiters.
 local refusal = not_primary(QUEUE)
 if refusal then return refusal end
 return acquire_share({

@@ -15,7 +15,8 @@ local function has_several_shares()
   return redis.call('ZCOUNT', KEYS[SHARES], digits(end_score(0)), '+inf') > 1
 end
 
--- As in acquire.lua, a case pays only for the libraries above it.
+-- Releases the caller's share. As in acquire.lua, each library is included as late as possible, so
+-- that the cases before it pay nothing for it.
 local function release_share(caller)
   local value = read(LOCK)
   local is_writer = value == terms(caller.token) -- its downgrade has not arrived
@@ -52,7 +53,8 @@ local function release_share(caller)
   return reply
 end
 
--- After this write, a server that is out of memory still admits waiters.
+-- This check is a write. After it, a server that is out of memory still accepts the writes that
+-- admit waiters.
 local refusal = not_primary(QUEUE)
 if refusal then return refusal end
 local timeouts = string.match(ARGV[9] or '', '^!(.*)')

@@ -1,5 +1,5 @@
--- Raises the end of each of these shares of one lock. Never lowers it, and never creates a share.
--- Then admits the waiters that fit, since other shares may have ended.
+-- Extends each of these shares of one lock. Never shortens a share, and never creates one. Then
+-- admits the waiters that fit, since other shares may have ended.
 --
 -- KEYS    1 lock, 2 fence, 3 queue, 4 shares
 -- ARGV    1 request number, 2 retention of the fence key (ms) or '' to leave it as it is, then per
@@ -11,7 +11,7 @@ require 'lib/primary'
 require 'lib/raise'
 require 'lib/group'
 
--- After this write, a server that is out of memory accepts ZADD.
+-- This check is a write. After it, a server that is out of memory accepts ZADD.
 local refusal = not_primary(QUEUE)
 if refusal then return refusal end
 local value, other_type = read(LOCK)

@@ -1,5 +1,6 @@
--- If the token has a share, raises its end, and gives it a new number. If the token without its
--- terms holds the whole lock, that becomes a share: a writer is downgraded in this way.
+-- If the lock token has a share, extends it and gives it a new fencing token. If the lock token,
+-- without its suffix of permits and limit, holds the exclusive lock, that becomes a share: a writer
+-- is downgraded in this way.
 --
 -- KEYS    1 lock, 2 fence, 3 queue, 4 shares
 -- ARGV    those of resume.lua

@@ -1,4 +1,4 @@
--- Takes the lock from any holder. Its waiters keep their places.
+-- Takes the lock from any holder. Its waiters keep their positions.
 --
 -- KEYS    1 lock, 2 fence, 3 queue
 -- ARGV    1 request number, 2 token, 3 TTL (ms), 4 retention of the fence key (ms), 5 '1' to replace
@@ -8,8 +8,8 @@
 --         {request, 'type', type at the lock, ms left or -1}
 --         {request, 'cancelled'} the token was released before
 --         {request, 'fault', 'type' | 'value' | 'exhausted' | 'queue'}
--- Atomic  because the number must belong to this hold, and because a command that arrives after its
---         undo must find the tombstone. SET replaces a value of any type.
+-- Atomic  because the fencing token must belong to this hold, and because a command that arrives
+--         after its undo must find the tombstone. SET replaces a value of any type.
 require 'lib/foreign'
 require 'lib/late'
 require 'lib/numbers'

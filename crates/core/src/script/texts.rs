@@ -4,7 +4,7 @@
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Script {
-    /// What it does, for logs.
+    /// The script's name, for logs.
     pub name: &'static str,
     /// The Lua source, without comments.
     pub text: &'static str,

@@ -19,9 +19,10 @@ pub(super) enum CallWord<'a> {
     Shares(&'a LockKey),
     /// A waiter's member of the queue.
     Member(&'a Entry, &'a Token),
-    /// What follows the token in such a member.
+    /// A waiter's member of the queue without its token: the channel and the TTL.
     EntryEnd(&'a Entry),
-    /// A word that takes work, which counting the words must not repeat.
+    /// An argument that is computed only when it is written, so that counting the arguments does
+    /// not repeat the work.
     Computed(&'a dyn Fn() -> String),
 }
 

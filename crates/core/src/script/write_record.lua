@@ -15,7 +15,7 @@ require 'lib/primary'
 local request, token, record = ARGV[1], ARGV[2], ARGV[3]
 local value, other_type = read(1)
 if value == token then
-  -- After another write, a server that is out of memory accepts the SETs.
+  -- PEXPIRE comes first, since a server that is out of memory accepts SET only after another write.
   redis.call('PEXPIRE', KEYS[2], ARGV[4])
   redis.call('SET', KEYS[2], record, 'PX', ARGV[4])
   redis.call('SET', KEYS[3], ARGV[6] or record, 'PX', ARGV[5])

@@ -12,7 +12,8 @@ pub struct HostPort {
 }
 
 impl HostPort {
-    /// `None` if no host has such a name, or the port is 0.
+    /// Creates an address; `None` if `host` cannot be a host name or an IP address, or the port is
+    /// 0.
     #[must_use]
     pub fn new(host: &str, port: u16) -> Option<Self> {
         let host = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
@@ -21,7 +22,8 @@ impl HostPort {
         (is_valid && port != 0).then(|| Self { host: host.into(), port })
     }
 
-    /// Reads two elements of a reply. The port may be a number or a text.
+    /// Creates an address from the host and the port in a reply. The port may be an integer or a
+    /// string.
     pub(super) fn read(host: &str, port: &Answer) -> Option<Self> {
         let port = match port {
             Answer::Int(port) => u16::try_from(*port).ok()?,

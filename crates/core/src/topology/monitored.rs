@@ -10,12 +10,12 @@ use crate::script::Answer;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_structs, reason = "tests of the client build it")]
 pub struct Monitored {
-    /// Where it listens.
+    /// The address at which the server listens.
     pub address: HostPort,
     /// The run id of a primary, or the id of a sentinel, which outlasts a restart. `None` until the
     /// sentinel has reached it.
     pub id: Option<String>,
-    /// Whether the sentinel reaches it.
+    /// Whether the sentinel reaches the server.
     pub health: Health,
 }
 

@@ -8,10 +8,11 @@ use super::{HostPort, Slot};
 pub enum Redirection {
     /// The slot belongs to another node. Nothing ran.
     Moved(Slot, HostPort),
-    /// The slot is being migrated to this node, and none of the keys is here. Nothing ran.
+    /// The slot is being migrated to the given node, and the answering node has none of the keys.
+    /// Nothing ran.
     Ask(HostPort),
-    /// The slot is being migrated, and only some of the keys are here. Or it belongs to a node
-    /// without a known name, which only the map can show. Nothing ran.
+    /// The slot is being migrated, and the answering node has only some of the keys. Or the slot
+    /// belongs to a node without a known name, which only the slot map can show. Nothing ran.
     TryAgain,
     /// The slot is being migrated, and the script has stopped at a key that it had deleted itself.
     /// A part of it ran.
@@ -33,8 +34,8 @@ impl Redirection {
                 if code == "MOVED" && host == "?" {
                     return Some(Self::TryAgain);
                 }
-                // Without a host, the node means its own. No map names the target of an `ASK`, so
-                // that host is also the best guess for an unknown one.
+                // An empty host means the answering node's own. The slot map does not name the
+                // target of an `ASK`, so that host is also the best guess for an unknown one (`?`).
                 let host = if matches!(host, "" | "?") { answering_host } else { host };
                 let server = HostPort::new(host, port.parse().ok()?)?;
                 Some(if code == "ASK" { Self::Ask(server) } else { Self::Moved(slot, server) })

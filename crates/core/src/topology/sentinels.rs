@@ -17,8 +17,9 @@ pub struct Opinion {
 }
 
 impl Opinion {
-    /// Whether a sentinel with the other opinion may just be behind. One that learns of a failover
-    /// between two questions gives the new primary with the old epoch.
+    /// Whether `other` differs from this opinion without having a later epoch, so that its sentinel
+    /// may just be behind. An equal epoch counts too: a sentinel that learns of a failover between
+    /// two commands gives the new primary with the old epoch.
     #[must_use]
     pub fn supersedes(&self, other: &Self) -> bool {
         other.epoch <= self.epoch && other != self
@@ -27,8 +28,8 @@ impl Opinion {
     /// Parses the replies to `SENTINEL MASTER`, as a list of names and values, and to
     /// `SENTINEL GET-MASTER-ADDR-BY-NAME` after it.
     ///
-    /// The first has an address, too. But the sentinel that leads a failover gives the old one
-    /// there for a second, together with the new epoch.
+    /// The reply to `SENTINEL MASTER` has an address, too. But the sentinel that leads a failover
+    /// gives the old address there for a second, together with the new epoch.
     #[must_use]
     pub fn read(master: &Answer, address: &Answer) -> Option<Self> {
         let epoch = text(field(master, "config-epoch")?)?.parse().ok()?;

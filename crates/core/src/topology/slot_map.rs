@@ -116,7 +116,8 @@ impl SlotMap {
         u16::try_from(self.nodes.iter().position(|known| known == node)?).ok()
     }
 
-    /// Adds the node if it is new, and there is room.
+    /// Returns the index of a node, and adds the node if it is new. Returns `NOBODY` if there is no
+    /// room for it.
     fn index_of(&mut self, node: HostPort) -> u16 {
         if let Some(index) = self.position(&node) {
             return index;
@@ -136,7 +137,7 @@ fn node(node: &Answer, answering_host: &str) -> Option<HostPort> {
     let Answer::Array(node) = node else { return None };
     let [endpoint, port, rest @ ..] = &node[..] else { return None };
     let host = match text(endpoint) {
-        // It should announce a host name, and has none.
+        // The node is set to announce a host name, but has none, so use its IP address.
         Some("?") => rest.get(1).and_then(|names| text(field(names, "ip")?)),
         host => host,
     };
@@ -150,7 +151,7 @@ fn id(node: &Answer) -> Option<String> {
 
 const NOBODY: u16 = u16::MAX;
 
-/// Clusters are made for up to 1 000 primaries.
+/// The most nodes that a map keeps. Redis Cluster is designed for up to 1 000 primaries.
 const MAX_NODES: u16 = 4_096;
 
 #[cfg(test)]

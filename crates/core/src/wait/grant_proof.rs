@@ -25,9 +25,9 @@ impl GrantProof {
     /// Whether the waiter may rely on a grant with this fencing token, for which its entry has
     /// asked the lock's full `ttl`. Otherwise it must acquire the lock first.
     ///
-    /// That is also so once a renewal would be due, so a handed-over lease outlasts the same pause
-    /// as any other. The caller must have no unanswered acquisition with the same token: it could
-    /// arrive after the release, and queue again.
+    /// The waiter must also acquire first once a renewal would be due, so a handed-over lease
+    /// survives as long a pause as any other. The caller must have no unanswered acquisition with
+    /// the same token: it could arrive after the release, and queue again.
     #[must_use]
     pub fn covers(&self, now: Timestamp, fencing_token: FencingToken, ttl: Ttl) -> bool {
         // Without a last fencing token, the fence key of an earlier grant may have expired.

@@ -66,17 +66,18 @@ impl Wait {
 pub struct Waiting {
     /// The time of the last try; `None` without a limit.
     until: Option<Timestamp>,
-    /// The time of the last try while the votes are split, for a wait of zero.
+    /// For a wait of zero: until when the try is repeated while the votes are split.
     split_until: Option<Timestamp>,
     backoff: Backoff,
     was_refused: bool,
     ticket: Option<Ticket>,
     suspect: Option<Channel>,
-    /// When the first grant of the suspect has ended.
+    /// When the first grant to the suspect channel ends. A channel is suspect if it was handed the
+    /// lock, and its client may be stopped.
     suspect_due: Timestamp,
     jitter: JitterWindow,
-    /// How often in a row the first waiter found the lock in the hands of another library. Wraps
-    /// around.
+    /// How often in a row this waiter, as the first in the queue, found the lock held by another
+    /// library. Wraps around.
     lost_races: u8,
 }
 
@@ -104,7 +105,7 @@ impl Waiting {
         }
     }
 
-    /// The same wait, which takes this place in the queue instead of the last.
+    /// Sets the ticket with which this waiter joins the queue, instead of joining at its end.
     #[must_use]
     pub fn with_ticket(self, ticket: Option<Ticket>) -> Self {
         Self { ticket, ..self }
@@ -122,19 +123,21 @@ impl Waiting {
         self.was_refused
     }
 
-    /// The channel to name as suspect in the next try.
+    /// The channel to name as suspect in the next try. Its client was handed the lock and may be
+    /// stopped, so the node skips its waiters if that grant has expired.
     #[must_use]
     pub const fn suspect(&self) -> Option<&Channel> {
         self.suspect.as_ref()
     }
 
-    /// Whether the suspect's first grant has ended by this time.
+    /// Whether the first grant to the suspect channel has ended by `now`.
     #[must_use]
     pub fn is_suspect_due(&self, now: Timestamp) -> bool {
         now >= self.suspect_due
     }
 
-    /// The latest end of a pause: that of the suspect's first grant, if there is a suspect.
+    /// The latest time for the next try: just after the first grant to the suspect channel ends, or
+    /// `Timestamp::MAX` without a suspect.
     #[must_use]
     pub fn latest_try(&self) -> Timestamp {
         if self.suspect.is_some() { self.suspect_due + AFTER_END } else { Timestamp::MAX }
@@ -147,8 +150,8 @@ impl Waiting {
         self.suspect.take()
     }
 
-    /// A try has named the suspect, and found the lock held. The suspicion ends, unless the key is
-    /// about to expire: the node's clock may be slower than ours.
+    /// Records that a try has named the suspect, and found the lock held. The suspicion ends,
+    /// unless the key is about to expire: the node's clock may be slower than ours.
     pub fn handle_named_suspect(&mut self, now: Timestamp, ttl_left: TtlLeft) {
         match ttl_left.get() {
             Some(left) if left <= MAX_GRANT_DRIFT => self.suspect_due = now + left,
@@ -206,9 +209,9 @@ impl Waiting {
         self.lost_races >= MAX_LOST_RACES
     }
 
-    /// When a waiter with this deadline polls again if nothing but the remaining TTL has changed.
-    /// If the node does not watch the key, the head polls often, since no message reports that a
-    /// lock was deleted by hand, or released by another library.
+    /// Returns when a waiter with this deadline polls again, if nothing but the remaining TTL has
+    /// changed. Unless the key is `watched` for changes, the first waiter polls often, since no
+    /// message reports that a lock was deleted by hand, or released by another library.
     #[must_use]
     pub fn next_poll(
         deadline: Timestamp,
@@ -231,8 +234,9 @@ impl Waiting {
         clip(deadline, now, now + left + AFTER_END + STAGGER * behind)
     }
 
-    /// The latest poll of a client's first waiter for this lock, wherever it is in the queue. If the
-    /// holder has died, no release serves the queue, and all waiters ahead may have died with it.
+    /// Returns the latest time at which a client's first waiter for this lock must poll, wherever
+    /// it is in the queue. If the holder has died, no release serves the queue, and all waiters
+    /// ahead may have died with it.
     #[must_use]
     pub fn latest_poll(now: Timestamp, held: &Held) -> Timestamp {
         let left = held.ttl_left.get().unwrap_or(MAX_POLL_INTERVAL).min(MAX_POLL_INTERVAL);
@@ -279,9 +283,9 @@ impl Waiting {
         if is_soon { next } else { now + self.jitter.part(random) }
     }
 
-    /// The lock was handed to another waiter, and this one is the successor watch. Returns when to
-    /// poll. Behind a grant with a full TTL, that is before its end: the waiter is next by now, and
-    /// must notice a lost message or a deleted key.
+    /// Records that the lock was handed to another waiter, and that this waiter must poll when that
+    /// grant ends. Returns when to poll. Behind a grant with a full TTL, that is before its end:
+    /// the waiter is next by now, and must notice a lost message or a deleted key.
     #[must_use]
     pub fn handle_successor_watch(
         &mut self,
@@ -344,46 +348,55 @@ impl Waiting {
     }
 }
 
-/// The last try is at the deadline itself, and none follows.
+/// Limits the time of the next try to the deadline. Returns `None` once the deadline is reached:
+/// the last try is at the deadline itself.
 fn clip(deadline: Timestamp, now: Timestamp, next: Timestamp) -> Option<Timestamp> {
     (now < deadline).then(|| next.min(deadline))
 }
 
-/// Much longer than it takes many clients to agree on one of them.
+/// How long a wait of zero keeps trying while the votes are split. Even among many clients, one
+/// usually wins much sooner.
 const MAX_SPLIT: Duration = Duration::from_secs(1);
 
-/// The first pause is short, since most locks are held only briefly.
+/// The first pause between polls where there is no queue. It is short, since most locks are held
+/// only briefly.
 const MIN_POLL_PAUSE: Duration = Duration::from_millis(10);
 
-/// About four polls per second, as in other libraries.
+/// The longest pause between polls, before jitter: about four polls per second, as in other
+/// libraries.
 const MAX_POLL_PAUSE: Duration = Duration::from_millis(250);
 
-/// The head polls a foreign holder ten times a second if the key is not watched.
+/// How often the first waiter polls while another library holds the lock, if the key is not
+/// watched.
 const FOREIGN_POLL: Duration = Duration::from_millis(100);
 
-/// So many races are lost in a row only to a client that asks again at once after each release.
-/// After 240 quick polls, the waiter is notified of releases again: the hold may be a long one.
+/// How often in a row the first waiter must find the lock held by another library before it polls
+/// quickly. So many races are lost only to a client that asks again at once after each release.
+/// After 240 quick polls the count wraps, and the waiter is notified of releases again: the hold
+/// may be a long one.
 const MAX_LOST_RACES: u8 = 16;
 
-/// The mean pause of quick polls.
+/// The mean pause between polls while the first waiter keeps losing the lock to another library.
 const RACE_POLL: Duration = Duration::from_millis(1);
 
-/// When the head polls for the first time. From then on its key is watched.
+/// The longest time that the first waiter in the queue waits before its first poll, while a tenure
+/// client holds the lock. From then on the lock's key is watched, where the server supports that.
 const HEAD_FIRST: Duration = Duration::from_millis(250);
 
-/// How often the head polls for a lock deleted by hand, if the key is not watched.
+/// How often the first waiter polls for a lock deleted by hand, if the key is not watched.
 const HEAD_POLL: Duration = Duration::from_secs(1);
 
 /// How far two clocks that each err by 500 ppm, NTP's limit, diverge during a grant of 30 s.
 const MAX_GRANT_DRIFT: Duration = Duration::from_millis(30);
 
-/// A server deletes a key only once its clock, in whole milliseconds, is past the end.
+/// How long after a key's expiry a waiter polls. A server deletes a key only once its clock, in
+/// whole milliseconds, is past the expiry.
 const AFTER_END: Duration = Duration::from_millis(2);
 
 /// Limits how long a waiter relies on a TTL: the server's clock may have been stepped.
 const MAX_POLL_INTERVAL: Duration = Duration::from_secs(30);
 
-/// Each further place in the queue polls a second later, up to half a minute.
+/// How much later each further position in the queue polls. The total is limited to half a minute.
 const STAGGER: Duration = Duration::from_secs(1);
 const MAX_STAGGERED: u32 = 30;
 

@@ -1,13 +1,14 @@
--- The acquisition of one lock, whatever its state. acquire.lua lists the replies, and the fields of
--- `caller`: request, token, ttl, retention, and where given entry, proposal, others, ticket, lead,
--- previous and suspect.
+-- The acquisition of one lock, whatever its state. The top-level acquire.lua lists the replies, and
+-- explains the fields of `caller`: request, token, ttl, retention, and where given entry, proposal,
+-- others, ticket, lead, previous and suspect.
 require 'lib/late'
 require 'lib/keep'
 require 'lib/serve'
 require 'lib/suspect'
 require 'lib/join'
 
--- Nobody holds the lock, but waiters may be before the caller.
+-- Acquires a lock that nobody holds. If a live waiter is before the caller, that waiter gets it
+-- instead.
 local function acquire_unheld(caller)
   local number, fault = next_number(caller.proposal)
   if fault then return {caller.request, 'fault', fault} end
@@ -44,7 +45,7 @@ end
 local function acquire(caller)
   local reply = attempt(caller)
   if caller.proposal then
-    -- The client needs these for its next proposal.
+    -- The client needs the last fencing token and the clock for its next proposal.
     reply[#reply + 1] = last_number_digits()
     reply[#reply + 1] = clock_digits()
   end

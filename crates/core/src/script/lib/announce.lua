@@ -3,7 +3,8 @@ require 'lib/messages'
 
 local FORMAT_1_CHANNEL = 23 -- the length of a channel that may belong to a client of wire format 1
 
--- Returns whether the waiter received the message. Without a number, it must confirm the grant.
+-- Sends the grant message, and returns whether the waiter received it. If the message has no
+-- fencing token, the waiter must confirm the grant.
 local function announce_grant(token, channel, number)
   if not number then return publish(channel, 'g ' .. token) end
   if not publish(channel, 'g ' .. token .. ' ' .. number) then return false end

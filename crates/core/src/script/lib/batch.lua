@@ -1,14 +1,15 @@
 -- Scripts for a batch of locks. Their KEYS are all locks, then all queues, then all fence keys.
 --
--- They use `unpack`, so a client sends them only where it knows that the server is no proxy.
+-- These scripts use `unpack`, so a client sends them only where it knows that the server is no
+-- proxy.
 require 'lib/keys'
 
 local function select_lock(i, count)
   LOCK, QUEUE, FENCE = i, count + i, 2 * count + i
 end
 
--- Whether the server has this optional command, and the user may call it. Unlike a refused call, the
--- question leaves no entry in ACL LOG. A server before Redis 7 cannot answer it.
+-- Whether the server has this optional command, and the user may call it. Unlike a refused call,
+-- this check leaves no entry in ACL LOG. Always false before Redis 7, which lacks the check.
 local function may_call(...)
   local is_known, is_permitted = pcall(redis.acl_check_cmd, ...)
   return is_known and is_permitted

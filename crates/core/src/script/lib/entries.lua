@@ -4,7 +4,8 @@ require 'lib/time'
 
 local PROVISIONAL_TTL = 1000 -- how long (ms) a waiter has to show that it runs
 
--- The token, the channel and the TTL that a hand-over gives the key; nothing for any other member.
+-- Parses a waiter's entry into its lock token, its channel and the TTL that a hand-over gives the
+-- key. Returns nothing for any other member.
 local function parse_entry(member)
   local token, channel, grant_ttl = string.match(member, '^([!-~]+) ([!-~]+) ([1-9]%d*)$')
   if grant_ttl and #grant_ttl < 16 then return token, channel, grant_ttl end
@@ -17,8 +18,9 @@ local function is_outdated(grant_ttl, ticket, now)
   local ttl_ms, age_us = tonumber(grant_ttl), now - ticket
   if ttl_ms <= PROVISIONAL_TTL or age_us <= ttl_ms * 500 then return false end
   if age_us > ttl_ms * 1000 then return true end
-  -- A drawn ticket gets the whole TTL, since its age includes a head start of some seconds. Otherwise
-  -- nearly every grant of an overloaded lock would need a confirmation.
+  -- A ticket with a head start may be as old as the whole TTL, since the head start adds some
+  -- seconds to its age. Otherwise nearly every grant of an overloaded lock would need a
+  -- confirmation.
   local is_drawn = ticket % 1000 == 0 and tonumber(redis.pcall('ZSCORE', KEYS[QUEUE], DRAWS))
   return not is_drawn
 end
@@ -29,7 +31,8 @@ local function put_back(member, score)
   redis.call('PEXPIRE', KEYS[QUEUE], QUEUE_EXTRA_MS)
 end
 
--- The mark of a question that a waiter has not answered while it has this score: see lib/question.
+-- Returns the queue member that records a liveness check of the waiter with this entry. The check
+-- counts as unanswered while the waiter has this score: see lib/question.
 local function question_mark(entry, score)
   return '!' .. entry .. ' ' .. digits(score)
 end

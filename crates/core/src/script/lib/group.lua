@@ -5,10 +5,11 @@ require 'lib/suspect'
 require 'lib/question'
 
 local MAX_ENDED = 64 -- shares that one call removes
-local MAX_EXAMINED = 8 -- waiters that one call examines; each that it admits goes on with the next
+local MAX_EXAMINED = 8 -- waiters that one call examines; each admitted one continues when it confirms
 local MAX_HINDERED = 64 -- entries among which one call looks for a share that fits
 
--- The token and the channel of the first live waiter that fits, of another connection than this.
+-- Returns the token and the channel of the first live waiter that would fit into the group, and
+-- whose channel is not that of the first waiter.
 local function first_hindered(channel_of_head, me)
   local entries =
     redis.call('ZRANGEBYSCORE', KEYS[QUEUE], '-inf', LAST_TICKET, 'LIMIT', '0', MAX_HINDERED)
@@ -21,9 +22,10 @@ local function first_hindered(channel_of_head, me)
   end
 end
 
--- Asks the first waiter whether it runs, if it keeps out a share of another connection. That share
--- is told when to come back. So is the caller, since that share may be stopped too; but only when it
--- arrives or causes the question, so that not all waiters come back each time.
+-- Checks that the first waiter is still running, if it holds up a share of another connection that
+-- would fit. That share's waiter is told when to ask again. So is the caller, since that waiter may
+-- be stopped too; but only if the caller has just arrived or started the check, so that not all
+-- waiters come back each time.
 local function watch_head(head, caller, me)
   local _, channel_of_head = parse_entry(head)
   local own = caller.entry and string.match(caller.entry, ' (%S+)')
@@ -38,8 +40,8 @@ local function watch_head(head, caller, me)
 end
 
 -- Removes shares that have ended. Then gives waiters provisional shares in their order, while they
--- fit, and removes dead and silent ones. `me` is the caller's token if it wants a share. Returns one
--- of these words, and whether a waiter got a share:
+-- fit, and removes those that are dead or have missed a liveness check. `me` is the caller's token
+-- if it wants a share. Returns one of these words, and whether a waiter got a share:
 --
 --   'me'       the caller is the first waiter, and fits
 --   'nobody'   nobody waits any more
@@ -48,13 +50,15 @@ end
 local function admit(caller, me)
   local ended = ended_shares(MAX_ENDED)
   for i = 1, #ended do leave(ended[i]) end
-  -- A share that was not released may be the provisional grant of the suspect.
+  -- A share that expired without a release may be the provisional grant of the suspect connection,
+  -- whose client is then probably stopped.
   if #ended > 0 and me then remove_suspect(caller.suspect, me) end
   if #ended == MAX_ENDED then return 'more' end
   local outcome, granted, granted_ttl = 'more', nil, nil
   local head -- a first waiter that does not fit, while there is room for others
   for _ = 1, MAX_EXAMINED do
-    -- As behind any holder, dead waiters stay until their turn comes.
+    -- While the group is full, dead waiters stay in the queue until their turn comes, as they do
+    -- behind an exclusive holder.
     if is_full() then
       outcome = 'blocked'
       break
@@ -82,18 +86,20 @@ local function admit(caller, me)
     end
     if waits then
       enter(token, grant_ttl)
-      -- A share gets its number and its slots when it confirms the grant.
+      -- The 1 is a placeholder: a share gets its fencing token and its slots when it confirms the
+      -- grant.
       publish(channel, 'g ' .. token .. ' 1')
       granted, granted_ttl = channel, grant_ttl
     end
   end
   if granted then watch_hand_over(me, caller.entry, granted, granted_ttl) end
-  -- This comes last, since a waiter follows its latest message, and the first must answer at once.
+  -- The liveness check comes last, since a waiter obeys its latest message, and the first waiter
+  -- must answer at once.
   if head then watch_head(head, caller, me) end
   return outcome, granted
 end
 
--- Admits waiters, and returns who is next.
+-- Admits waiters, and returns the `next` field of a release's reply: 'waiter', 'more' or 'nobody'.
 local function admit_next(caller)
   local outcome, has_granted = admit(caller)
   if has_granted then return 'waiter' end

@@ -1,19 +1,22 @@
--- The usual way into the queue: one of our tokens holds the lock, and the caller is a new waiter.
+-- The fast path into the queue: one of our tokens holds the lock, and the caller is a new waiter.
 require 'lib/free_lock'
 require 'lib/queue'
 
--- Whether a member has a score from `now` to `highest`. The next turn of other libraries may.
+-- Whether a queue member has a score from `now` to `highest`. OTHERS is ignored, since the next
+-- turn of other libraries may be planned for a later time.
 local function has_later(now, highest)
   local later = redis.call('ZREVRANGEBYSCORE', KEYS[QUEUE], highest, now, 'LIMIT', '0', '2')
   return later[later[1] == OTHERS and 2 or 1]
 end
 
--- Adds the caller's entry with the clock as its ticket, and returns the reply. In any other case it
--- changes nothing and returns nil, and lib/acquire decides. pcall: that also deals with refusals.
--- `ms_left` is when the caller should ask again, unless that is the end of the lock. `lead` is the
--- time (us) by which its client has placed it before the clock, if any.
+-- Adds the caller's entry with the clock as its ticket, and returns the reply. If the fast path
+-- does not apply, it changes nothing and returns nil, and the general path takes over. That also
+-- handles commands that the server refuses, hence the pcalls. `ms_left`, if given, replaces the
+-- lock's TTL as the time at which the caller should ask again. `lead`, if given, is how far (us) to
+-- backdate the ticket.
 local function join_as_newcomer(request, token, entry, ms_left, lead)
-  -- With a lead, later tickets do not matter. Asked first, so that an overload costs little here.
+  -- For a backdated ticket only an overload rules out the fast path, and later tickets do not. This
+  -- is checked first, so that an overloaded lock spends little time here.
   if lead and redis.pcall('ZSCORE', KEYS[QUEUE], OVERLOAD) then return end
   local holder = redis.pcall('GETRANGE', KEYS[LOCK], '0', '255')
   local is_ours = type(holder) == 'string' and string.sub(holder, 33, 33) == '@'

@@ -2,8 +2,8 @@
 require 'lib/numbers'
 require 'lib/group'
 
--- Begins a group with the caller's share. Returns false if the lock is no longer as `value` says,
--- which happens only where scripts are not atomic.
+-- Begins a group with the caller's share. Returns false if the lock's key has appeared or vanished
+-- since `value` was read, which happens only where scripts are not atomic.
 --
 -- The caller has the whole lock until its share exists. So no other share finds an empty group, and
 -- a script that fails halfway leaves none.
@@ -20,7 +20,8 @@ local function begin_group(caller, value, ttl)
   return true
 end
 
--- Gives the caller its share, or prolongs it, with a new number. `value` is that of the lock.
+-- Gives the caller its share, or prolongs it, with a new fencing token. `value` is the value of the
+-- lock's key.
 local function hold_share(caller, value)
   local number, fault = next_number()
   if fault then return {caller.request, 'fault', fault} end
@@ -34,7 +35,8 @@ local function hold_share(caller, value)
   local outcome, has_granted = admit(caller)
   local fence_ttl = number_ttl(number, cover(), caller.retention)
   redis.call('SET', KEYS[FENCE], number, 'PX', digits(fence_ttl))
-  -- Nobody else would go on to the live waiters behind many dead ones.
+  -- Have the caller repeat its request, since nobody else would reach the live waiters behind many
+  -- dead ones.
   if outcome == 'more' and not has_granted then return {caller.request, 'more'} end
   local reply = {caller.request, 'shared', number}
   local _, permits = terms(caller.token)

@@ -2,7 +2,7 @@
 require 'lib/numbers'
 require 'lib/raise'
 
--- Raises the lock's TTL to the caller's, and replies with its number.
+-- Raises the lock's TTL to the caller's, and replies with the grant's fencing token.
 local function keep(caller)
   local last, fault = last_number()
   if fault then return {caller.request, 'fault', fault} end
@@ -11,7 +11,7 @@ local function keep(caller)
     raise_fence(FENCE, digits(caller.ttl + caller.retention))
     return {caller.request, 'granted', digits(last)}
   end
-  -- Somebody deleted the fence key, so the holder gets a new number.
+  -- Somebody deleted the fence key, so the holder gets a new fencing token.
   local number, exhausted = next_number(caller.proposal)
   if exhausted then return {caller.request, 'fault', exhausted} end
   local ttl = math.max(redis.call('PTTL', KEYS[LOCK]), tonumber(caller.ttl))

@@ -1,5 +1,6 @@
--- Where the keys of the current lock are in KEYS. A batch changes this for each of its locks. They
--- are indexes and not names, since some services accept only commands with a key of the form KEYS[n].
+-- The indexes in KEYS of the current lock's keys. A batch changes them for each of its locks. They
+-- are indexes and not names, since some services accept only commands with a key of the form
+-- KEYS[n].
 --
 -- While a slot migrates key by key, a script starts only if all its keys exist, and any command fails
 -- at a key that the script has since deleted or emptied. So a release deletes the lock and the shares

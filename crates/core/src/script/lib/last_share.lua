@@ -2,13 +2,13 @@
 require 'lib/group'
 require 'lib/serve'
 
--- A member that keeps the set from becoming empty, which a migrating slot would not survive. Its
--- score is the limit of a reader, which keeps nobody out.
+-- A member that keeps the set of shares from becoming empty, since a script cannot use an emptied
+-- key while its slot migrates. Its score is the limit of a reader, which keeps nobody out.
 local PLACEHOLDER = '<'
 local PLACEHOLDER_SCORE = '14294967295'
 
--- Ends the group, unless waiters enter it. Returns who is next. pcall: no error here may prevent
--- the release.
+-- Releases the last share, which ends the group unless waiters enter it. Returns who is next. It
+-- uses pcall, since no error here may prevent the release.
 local function release_last_share(caller)
   if redis.pcall('EXISTS', KEYS[QUEUE]) == 0 then
     redis.call('DEL', KEYS[LOCK], KEYS[SHARES])
@@ -24,7 +24,8 @@ local function release_last_share(caller)
   -- If the hand-over fails, a repeated release finds its own token, and not an empty group.
   redis.pcall('SET', KEYS[LOCK], caller.token, 'XX', 'KEEPTTL')
   if type(redis.pcall('DEL', KEYS[SHARES])) == 'table' then
-    -- A repeated release does not come back here.
+    -- DEL was refused. Remove the placeholder now, since a repeated release does not reach this
+    -- function.
     redis.call('ZREM', KEYS[SHARES], PLACEHOLDER)
   end
   served = serve(caller, nil, false, true)

@@ -1,8 +1,8 @@
 -- Commands that arrive after the release of their token.
 require 'lib/keys'
 
--- The reply to such a command, or false. If the queue's key holds another type, there can be no
--- tombstone, so nothing is granted.
+-- Returns the refusal if the token has a tombstone, else false. If the queue's key holds another
+-- type, there can be no tombstone, so it also returns a refusal, and nothing is granted.
 local function refuse_if_late(request, token)
   local tombstone = redis.pcall('ZSCORE', KEYS[QUEUE], '!' .. token)
   if type(tombstone) == 'table' then

@@ -1,9 +1,10 @@
--- A grant gives the fence key the lock's whole TTL. With a TTL of a year, each released lock would
--- leave that key for a year.
+-- Shortening the fence key's TTL at a release. A grant gives that key the lock's whole TTL, so with
+-- a TTL of a year, each released lock would leave it for a year.
 require 'lib/numbers'
 
--- Lets the retention begin now if the lock has ended, or at the end of the caller's minimum hold.
--- Another holder relies on the TTL that it has set.
+-- Shortens the fence key's TTL, so that the retention begins now, or at the end of the caller's
+-- minimum hold. Does nothing if another client holds the lock, since that holder relies on the TTL
+-- that it has set.
 local function shorten_fence(caller)
   -- pcall: the release is done, and must not fail. A migrating slot refuses a key that is gone.
   pcall(function()

@@ -11,7 +11,8 @@ local function whole(digits)
   return number and number < 9007199254740992 and number
 end
 
--- The usual case: the marker has the server's id, and is open for the caller's span.
+-- Whether the marker has the server's replication id and database, and is open for the caller's
+-- span. This is the usual case.
 local function is_open(text, info, check)
   local db, id, open = string.match(text, '^(%d+) (%x+) (%d+) ')
   return id and string.find(info, 'master_replid:' .. id .. '\r', 1, true)
@@ -37,22 +38,22 @@ local function parse_marker(text)
   if m.db and m.open and m.longest and m.floor and m.since and m.client_since then return m end
 end
 
--- Whether a server has kept its data, although its id is not the one in the marker `m`.
+-- Whether a server has kept its data, although its replication id is not the one in the marker `m`.
 local function has_kept_data(m, server, receipt, check)
   if not m or m.db ~= check.database then return false end
   local has_second = server.second ~= string.rep('0', 40)
   if m.run ~= server.run then
-    -- The marker of another run is from before a restart, or has come from a primary.
+    -- A marker with another run_id is from before a restart, or was replicated from a primary.
     return check.is_durable and not has_second and not server.has_received
   end
-  -- A backup or an expired backlog changes only the id. The second id shows a promotion even after
-  -- CONFIG RESETSTAT; it is the marker's own if the server never reached its primary.
+  -- A backup or an expired backlog changes only master_replid. master_replid2 shows a promotion
+  -- even after CONFIG RESETSTAT; it equals the marker's id if the server never reached its primary.
   if has_second and server.second ~= m.replid then return false end
   return server.received == '0' or server.has_received
     and redis.pcall('GET', KEYS[receipt]) == m.replid .. ' ' .. server.received
 end
 
--- The marker for a server with a new id, and its receipt if it needs one.
+-- Returns the marker for a server with a new replication id, and its receipt if it needs one.
 local function marker_for(id, info, m, had_text, receipt, check, now)
   -- Redis 6 does not count what it receives as a replica.
   local received = string.match(redis.call('INFO', 'stats'), 'total_net_repl_input_bytes:(%d+)')
@@ -74,7 +75,7 @@ end
 -- Updates the marker for an operator. Returns whether that opens the server.
 local function declare(m, span)
   if span == 0 then
-    -- No forgotten lock is held any more.
+    -- With a span of 0, the operator declares that no forgotten lock is held any more.
     m.longest = 0
     return m.open < OPEN_FOR_ALL
   end
@@ -82,7 +83,8 @@ local function declare(m, span)
   return m.cause == 'new' and m.open < span
 end
 
--- Updates the marker for a caller. Returns a word, and how many milliseconds it remains closed.
+-- Decides whether the marker is open for the caller's span, and updates `m`. Returns the verdict
+-- ('eligible', 'opened', or the cause of the closure), and how many milliseconds it remains closed.
 local function judge(m, check, now)
   if check.mode == 'open' and declare(m, check.span) then
     m.open = OPEN_FOR_ALL
@@ -100,7 +102,8 @@ local function judge(m, check, now)
   return 'eligible', ''
 end
 
--- Whether the server may vote: a word, and how many milliseconds it remains closed.
+-- Checks and updates the marker. Returns a word that says whether the server's grants count as
+-- votes, and how many milliseconds it remains closed.
 local function eligibility(marker, receipt, check)
   local text = redis.pcall('GET', KEYS[marker])
   if type(text) == 'table' then return 'unusable', '' end

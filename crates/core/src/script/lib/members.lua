@@ -1,8 +1,8 @@
 -- Entering and leaving the group of shares.
 require 'lib/shares'
 
--- The permits in use, and the least limit of a holder. They are read at the first need, and the
--- functions in this file keep them true.
+-- A cache of the permits in use, and of the lowest limit of any holder. They are read when first
+-- needed, and the functions in this file keep them up to date.
 local in_use, least_limit
 
 local function read_counts()
@@ -13,13 +13,14 @@ local function read_counts()
   least_limit = least[2] and least[2] - LIMITS or math.huge
 end
 
--- Whether the limits of the holders leave no permit.
+-- Whether the permits in use have reached the lowest limit of any holder.
 local function is_full()
   read_counts()
   return in_use >= least_limit
 end
 
--- Whether a token is that of a share which stays within its own limit, and that of every holder.
+-- Whether the share that this token asks for can enter the group without exceeding its own limit or
+-- that of any holder. False for the token of an exclusive lock.
 local function fits(token)
   local _, permits, limit = terms(token)
   if not permits then return false end
@@ -27,7 +28,7 @@ local function fits(token)
   return in_use + permits <= math.min(limit, least_limit)
 end
 
--- The score of a share that has not ended, or false.
+-- Returns the expiry score of the token's share, or false if it has none or the share has ended.
 local function live_score(token)
   local score = tonumber(redis.call('ZSCORE', KEYS[SHARES], token) or 0)
   return score >= end_score(0) and score
@@ -40,7 +41,8 @@ local function is_entitled(token, value)
   return value == token or value == terms(token)
 end
 
--- The lowest free slot is the first up to which there are fewer permits than slots.
+-- Returns the lowest free slot, by binary search: it is the first n for which fewer than n + 1 of
+-- the slots 0 to n are taken.
 local function free_slot()
   local low, high = 0, in_use
   local probe = high - 1 -- usually there is no gap
@@ -56,7 +58,8 @@ local function slot_member(i, token)
   return '#' .. i .. ' ' .. token
 end
 
--- A new set gets `set_ttl` at once, or a script that is denied a later command would leave it forever.
+-- Adds a share to the group, in the lowest free slots. A new set gets the TTL `set_ttl` at once,
+-- since a script that is denied a later command would otherwise leave it forever.
 local function enter(token, ttl, set_ttl)
   local _, permits, limit = terms(token)
   read_counts()
@@ -82,7 +85,8 @@ local function remove_all()
   in_use, least_limit = 0, math.huge
 end
 
--- Raises the end of a share, and never lowers it. Returns whether the token has a share.
+-- Extends a share to expire `ttl` ms from now, and never shortens it. Returns whether the token has
+-- a share.
 local function prolong(token, ttl)
   local score = live_score(token)
   if score and score < end_score(ttl) then
@@ -91,12 +95,13 @@ local function prolong(token, ttl)
   return score
 end
 
--- Lets the lock and the set end with the latest share. Returns their TTL, or nil without a share.
+-- Makes the lock's key and the set of shares expire with the share that ends last. Returns their
+-- TTL, or nil without a share.
 local function cover()
   local latest = redis.call('ZRANGE', KEYS[SHARES], '-1', '-1', 'WITHSCORES')[2]
   local left = tonumber(latest or 0) - end_score(0)
   if left < 0 then return end
-  -- One more, since a TTL of zero would delete the keys.
+  -- Add 1 ms, since a TTL of zero would delete the keys.
   local ttl = digits(left + 1)
   redis.call('PEXPIRE', KEYS[LOCK], ttl)
   redis.call('PEXPIRE', KEYS[SHARES], ttl)

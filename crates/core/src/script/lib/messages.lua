@@ -1,9 +1,10 @@
 -- Messages to waiters.
 require 'lib/keys'
 
--- In a cluster, a waiter's channel is in the slot of its lock. The waiter subscribes to it both as a
--- sharded channel, whose messages stay in the shard, and as a classic one. That serves servers and
--- users without sharded channels, and the scripts of earlier releases.
+-- Whether a channel is sharded, which its hash tag shows. In a cluster, a waiter's channel is in
+-- the slot of its lock. The waiter subscribes to it both as a sharded channel, whose messages stay
+-- in the shard, and as a classic one. The latter serves servers and users without sharded channels,
+-- and the scripts of earlier releases.
 local function is_sharded(channel)
   return string.sub(channel, 8, 8) == '{'
 end
@@ -14,8 +15,8 @@ local function has_subscriber(command, channel)
   return not listening.err and listening[2] > 0
 end
 
--- Whether a connection is subscribed to its channel. PUBLISH would also count subscribers of
--- patterns.
+-- Whether the channel has a subscriber. The result of PUBLISH would not tell, since it also counts
+-- subscribers of patterns.
 local function is_heard(channel)
   return is_sharded(channel) and has_subscriber('SHARDNUMSUB', channel)
     or has_subscriber('NUMSUB', channel)

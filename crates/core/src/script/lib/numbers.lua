@@ -1,8 +1,8 @@
--- Fencing numbers, and the grant that writes one.
+-- Fencing tokens, and the grant that writes one.
 --
--- A number is at least the server's clock in microseconds, and larger than the last number, which
--- the fence key stores. That key matters only if the clock steps back, so it expires: it outlives
--- the lock by the caller's `retention` (ms).
+-- A fencing token is at least the server's clock in microseconds, and larger than the last one,
+-- which the fence key stores. That key matters only if the clock steps back, so it expires: it
+-- outlives the lock by the caller's `retention` (ms).
 require 'lib/keys'
 require 'lib/values'
 require 'lib/time'
@@ -10,7 +10,8 @@ require 'lib/time'
 local MAX_NUMBER = 9007199254740991 -- 2^53 - 1: Lua computes in doubles
 local HOUR_S = 3600
 
--- The number of the last grant, or false without one. Nil and a fault for an invalid value.
+-- Returns the fencing token of the last grant, or false without one. Returns nil and a fault for an
+-- invalid value.
 local function last_number()
   local value, other_type = read(FENCE)
   if other_type then return nil, 'type' end
@@ -20,14 +21,14 @@ local function last_number()
   return number
 end
 
--- The same as text, or '' without a valid number.
+-- The last fencing token as text, or '' if it is missing or invalid.
 local function last_number_digits()
   local last = last_number()
   return last and digits(last) or ''
 end
 
--- The number of the next grant, as text, or nil and a fault. If several servers vote, the proposal
--- stands for the clock, as far as it is within an hour of it.
+-- Returns the fencing token of the next grant, as text, or nil and a fault. If several servers
+-- vote, the proposal replaces the clock, but is clamped to within an hour of it.
 local function next_number(proposal)
   local last, fault = last_number()
   if fault then return nil, fault end
@@ -40,15 +41,16 @@ local function next_number(proposal)
   return digits(number)
 end
 
--- The TTL of a fence key. Its retention begins when the lock has ended, and when the clock has
--- passed its number.
+-- Returns the TTL of a fence key. Its retention begins when the lock has ended, and when the clock
+-- has passed its fencing token.
 local function number_ttl(number, ttl, retention)
   local ahead_ms = math.ceil((number - wall_us()) / 1000)
   return math.max(tonumber(ttl), ahead_ms) + retention
 end
 
--- Writes the fence key before the lock, so that a refusal leaves no lock behind. Returns false if a
--- lock that `was_free` is not any more, which happens only where scripts are not atomic.
+-- Grants the lock. The fence key is written first, so that a refusal leaves no lock behind. Returns
+-- false if a lock that `was_free` is not free any more, which happens only where scripts are not
+-- atomic.
 local function grant(token, ttl, retention, number, was_free)
   redis.call('SET', KEYS[FENCE], number, 'PX', digits(number_ttl(number, ttl, retention)))
   if was_free then return redis.call('SET', KEYS[LOCK], token, 'NX', 'PX', ttl) end

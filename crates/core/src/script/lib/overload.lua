@@ -2,7 +2,8 @@
 -- to leave, so newcomers then draw a head start. Only the order of waiters depends on this.
 --
 -- A grant is wasted if its caller's time runs out before the release. Several in a row begin an
--- overload, and so does the report of a crowded client. Three members among the tombstones describe it:
+-- overload, and so does the report of a client whose many callers mostly time out. Three members
+-- among the tombstones describe the overload:
 --
 --   WASTED    the time of the last wasted grant (ms), whose last digit is their number. A finished
 --             hold removes it.
@@ -17,15 +18,17 @@ local OVERLOADED = 8
 local MAX_SPREAD_MS = 5000
 local DRAWS_MS = 160000 -- the scripts of earlier releases subtract the same
 
--- The time (ms) in the score of such a member, or 0. pcall: no error here may prevent a release.
+-- Returns the time (ms) in the score of WASTED or OVERLOAD, or 0 if the member is missing. It uses
+-- pcall, since no error here may prevent a release.
 local function time_of(member)
   return (tonumber(redis.pcall('ZSCORE', KEYS[QUEUE], member)) or TOMBSTONES) - TOMBSTONES
 end
 
--- The mean head start of a newcomer (ms), which is the time until the overload ends. nil without one.
+-- Returns the mean head start of a new waiter (ms), which is the time until the overload ends; nil
+-- without an overload.
 local function spread()
   local mark = time_of(OVERLOAD)
   local left = mark - OVERLOADED - wall_ms()
-  -- More remains only if the clock has stepped back.
+  -- More than MAX_SPREAD_MS remains only if the clock has stepped back.
   if mark % 10 == OVERLOADED and left > 0 and left <= MAX_SPREAD_MS then return left end
 end

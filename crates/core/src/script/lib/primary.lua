@@ -1,7 +1,7 @@
 -- Whether this server is a primary.
 
--- The refusal of a write, if the reason is that the server is not a primary, else false. Redis 6
--- begins it with '@user_script: 7: -'.
+-- Returns `reply` if it is a READONLY error, which says that the server is not a primary; else a
+-- false value. Redis 6 begins the error with '@user_script: 7: -'.
 local function refusal_of(reply)
   return type(reply) == 'table' and string.find(reply.err, '^[@_%l%d: ]*%-?READONLY') and reply
 end

@@ -1,18 +1,21 @@
--- Finding out whether the first waiter runs, while it does not fit and a share behind it does.
+-- A liveness check of the first waiter, for when it cannot enter the group but a share behind it
+-- could. The check is called a question.
 --
--- A group may hold the lock forever, so no hand-over would expose a stopped waiter. It is
--- told to ask again instead, and a mark in the queue records when. It is skipped if it has not done
--- so after a second, or after the TTL in its entry if that is less.
+-- A group may hold the lock forever, so no hand-over would expose a stopped waiter. The first
+-- waiter is told to ask again instead, and a mark in the queue records when. The waiter is skipped
+-- if it has not asked after a second, or after the TTL in its entry if that is less.
 --
--- The mark names the waiter's score, which is raised by one. Any acquisition restores the ticket, so
--- a client of an earlier release answers too, though it knows no marks.
+-- The check raises the waiter's score by one, and the mark names that score. Any acquisition
+-- restores the waiter's ticket, and so counts as an answer, even from a client of an earlier
+-- release that knows no marks.
 require 'lib/time'
 require 'lib/watch'
 require 'lib/suspect'
 
--- The entry of the first waiter. The turn of other libraries waits for the end of the group.
+-- Returns the entry of the first waiter. It skips OTHERS, since the turn of other libraries comes
+-- only after the group has ended.
 local function first_entry()
-  -- pcall: a foreign value there must not prevent a renewal or a release.
+  -- pcall: a value of another type at the queue's key must not prevent a renewal or a release.
   local first = redis.pcall('ZRANGEBYSCORE', KEYS[QUEUE], '-inf', LAST_TICKET, 'LIMIT', '0', '2')
   return first[first[1] == OTHERS and 2 or 1]
 end
@@ -21,19 +24,20 @@ local function score_of(member)
   return tonumber(redis.call('ZSCORE', KEYS[QUEUE], member))
 end
 
--- How long (ms) the waiter of an entry with this TTL has to answer.
+-- How long (ms) a waiter whose entry has this TTL has to answer a liveness check.
 local function time_allowed(grant_ttl)
   return math.min(tonumber(grant_ttl), PROVISIONAL_TTL)
 end
 
--- The time until the answer to the question with this mark is due, or nil without the mark.
+-- Returns the time (ms) until the waiter must have answered the liveness check that `mark` records,
+-- or nil without that mark.
 local function time_to_answer(mark, allowed)
   local asked = score_of(mark)
   return asked and asked - TOMBSTONES + allowed - wall_ms()
 end
 
--- Removes the first waiter if its answer is overdue, and all other waiters of its connection.
--- Returns whether it was overdue.
+-- Removes the first waiter if it has not answered its liveness check in time, and all other waiters
+-- of its connection. Returns whether the answer was overdue.
 local function skip_if_silent(entry, me)
   local _, channel, grant_ttl = parse_entry(entry)
   local mark = question_mark(entry, score_of(entry))
@@ -45,23 +49,23 @@ local function skip_if_silent(entry, me)
   return true
 end
 
--- Tells the first waiter to ask again, at most once in the time that it has to answer. Returns the
--- time until the next step, and whether this is a new question.
+-- Starts a liveness check: tells the first waiter to repeat its request, unless an earlier check is
+-- still pending. Returns the time (ms) until the answer is due, and whether the check is new.
 local function question(entry)
   local token, channel, grant_ttl = parse_entry(entry)
   local score = score_of(entry)
   local allowed = time_allowed(grant_ttl)
   local pending = time_to_answer(question_mark(entry, score), allowed)
     or time_to_answer(question_mark(entry, score + 1), allowed)
-  -- More remains only if the clock has stepped back.
+  -- More than `allowed` remains only if the clock has stepped back.
   if pending and pending > 0 and pending <= allowed then return digits(pending), false end
 
   local raised = score + 1
   local placed = raised
   local neighbours = redis.call('ZCOUNT', KEYS[QUEUE], digits(score), digits(raised))
   if neighbours > 1 or raised >= TOMBSTONES then
-    -- With a tie, the next waiter might come first. This round gives the waiter a lower ticket, and
-    -- counts as answered.
+    -- With a higher score, the waiter might tie with the next one and fall behind it. So lower its
+    -- score instead; this check then counts as answered.
     placed = math.max(0, score - 1)
     raised = placed + 1
   end

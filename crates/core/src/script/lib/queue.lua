@@ -4,8 +4,9 @@
 -- before it. A release does not free the lock, but gives it to the live waiter with the lowest
 -- ticket, and an acquisition that finds it free serves the queue first. So no newcomer overtakes a
 -- waiter, and only finitely many waiters are before each: nobody starves. A waiter is alive while
--- its channel has a subscriber. One that is removed by mistake returns to its place with its ticket.
--- Under overload, a ticket has a random head start of less than a minute: see lib/overload.
+-- its channel has a subscriber. A waiter that is removed by mistake returns to its position with
+-- its ticket. Under overload, a ticket has a random head start of less than a minute: see
+-- lib/overload.
 --
 -- The queue is one sorted set, with these members in the order of their scores:
 --

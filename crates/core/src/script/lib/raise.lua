@@ -1,6 +1,6 @@
 -- Raising TTLs. `lock` and `fence` are indexes of KEYS.
 
--- Raises the TTL of a lock to at least this. The write also happens if it changes nothing, so that
+-- Raises the TTL of a lock to at least `ttl`. The write also happens if it changes nothing, so that
 -- a replica refuses it, and so that a WAIT behind it has something to wait for.
 local function raise_lock(lock, ttl)
   -- PEXPIRE's option GT would save this read, but a replica with Redis 6 rejects it.
@@ -10,7 +10,8 @@ local function raise_lock(lock, ttl)
   end
 end
 
--- The same for a fence key. No error there may cost the holder its lock.
+-- Raises the TTL of a fence key to at least `fence_ttl`. Errors are ignored, since they must not
+-- cost the holder its lock.
 local function raise_fence(fence, fence_ttl)
   local left = redis.pcall('PTTL', KEYS[fence])
   if type(left) == 'number' and left < tonumber(fence_ttl) then

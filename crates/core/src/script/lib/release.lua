@@ -1,18 +1,20 @@
--- The release of one lock, whatever its state. release.lua lists the replies, and the fields of
--- `caller`: request, token, retention, entries, and where given entry (the last of those), number,
--- others, leaves_tombstone, cooling, cooling_ms and timeouts.
+-- The release of one lock, whatever its state. The top-level release.lua lists the replies, and
+-- explains the fields of `caller`: request, token, retention, entries, and where given entry (the
+-- last of those), number (the fencing token), others, leaves_tombstone, cooling, cooling_ms and
+-- timeouts.
 require 'lib/primary'
 require 'lib/raise'
 require 'lib/votes'
 require 'lib/serve'
 require 'lib/leave'
 
--- How often a first waiter asks, behind one of our tokens and behind another library.
+-- How often the first waiter polls: while a tenure client holds the lock, and while another library
+-- does.
 local OWN_POLL_MS = 1000
 local FOREIGN_POLL_MS = 100
 
--- Raises the last number to that of the lease, so that all servers of a quorum grant the same
--- number next. pcall: no error here may prevent the release.
+-- Raises the last fencing token to that of the lease, so that all servers of a quorum grant the
+-- same one next. It uses pcall, since no error here may prevent the release.
 local function agree_on(number, retention)
   local last, fault = last_number()
   if fault or last and last >= tonumber(number) or is_far_ahead(number, last) then return end
@@ -23,7 +25,7 @@ end
 
 -- Keeps the lock under a token that nobody holds, until its minimum hold is over.
 local function cool_down(caller)
-  -- After another write, a server that is out of memory accepts the SET.
+  -- PEXPIRE comes first, since a server that is out of memory accepts SET only after another write.
   redis.call('PEXPIRE', KEYS[LOCK], caller.cooling_ms)
   redis.call('SET', KEYS[LOCK], caller.cooling, 'PX', caller.cooling_ms)
   raise_fence(FENCE, digits(caller.cooling_ms + caller.retention))
@@ -40,20 +42,22 @@ local function release_as_holder(caller)
     served = serve(caller, nil, true)
     if served ~= 'waiter' then redis.call('DEL', KEYS[LOCK]) end
   end
-  -- Several servers have no queue. An undone attempt has no number and notifies nobody, since
-  -- waiters would wake each other forever.
+  -- A quorum has no queue, so all waiters are notified. The undo of an attempt has no fencing token
+  -- and notifies nobody, since waiters would wake each other forever.
   if caller.number and served ~= 'waiter' then notify_all() end
   return {caller.request, 'released', caller.token, served}
 end
 
--- The token does not hold the lock: it has waited, has lost the lock, or was released before.
+-- Handles the release of a token that does not hold the lock: it has waited, has lost the lock, or
+-- was released before.
 local function release_as_other(caller, value, other_type, tombstone_error)
-  -- This reads the mark by a write that changes nothing, which a replica refuses.
+  -- Check whether an earlier release of this token freed the lock. The check is a write that
+  -- changes nothing, so that a replica refuses it.
   local mark = redis.pcall('ZADD', KEYS[QUEUE], 'XX', 'INCR', 0, released_mark(caller.token))
   local refusal = refusal_of(mark)
   if refusal then return refusal end
-  -- The caller must repeat a release that left no tombstone. Only where a queue is impossible is
-  -- none needed, since nothing is granted there.
+  -- Return the error if the tombstone could not be written, so that the caller repeats the release.
+  -- If the queue's key has another type, no tombstone is needed, since nothing is granted then.
   if tombstone_error and string.sub(tombstone_error.err, 1, 9) ~= 'WRONGTYPE' then
     return tombstone_error
   end
@@ -66,9 +70,10 @@ local function release_as_other(caller, value, other_type, tombstone_error)
   return {caller.request, 'held', value}
 end
 
--- The first waiter has left, and with it the polls that find the end of a minimum hold, of another
--- library's hold, or of their turn. The next one is told to ask when that poll would have been due,
--- and not at once, so waiters that leave one after the other cause no requests.
+-- Tells the next waiter to poll, after the first waiter has left. The queue relies on the first
+-- waiter's polls to notice the end of a minimum hold, or of another library's hold or turn. The
+-- next waiter polls when such a poll would have been due, and not at once, so waiters that leave
+-- one after the other cause no requests.
 local function remind_next_waiter(value)
   local after_ms = value and string.sub(value, 33, 33) == '@' and OWN_POLL_MS or FOREIGN_POLL_MS
   local left = redis.call('PTTL', KEYS[LOCK])

@@ -1,6 +1,6 @@
--- The role of a server that the client does not know yet. The first scripts of a connection travel
--- behind HELLO. A replica with `replica-read-only no` would carry them out, and keep their keys,
--- since the client sends a replica no undo.
+-- Checks the role of a server that the client does not know yet. The first scripts of a connection
+-- are pipelined behind HELLO. A replica with `replica-read-only no` would carry them out, and keep
+-- their keys, since the client sends a replica no undo.
 
 -- The refusal if this server is a replica, else nil. It is also nil if the user may not call INFO,
 -- which the script asks first so that the server logs no denied command.

@@ -8,7 +8,8 @@
 --   LIMITS + its limit     "<TOKEN"
 --   ENDS + its end (ms)    "TOKEN"
 --
--- The set counts only while the key has that value, and both expire with the latest share.
+-- The set of shares is valid only while the lock's key has the value SHARED. Both keys expire with
+-- the share that ends last.
 require 'lib/keys'
 require 'lib/time'
 
@@ -18,7 +19,8 @@ local LIMITS, ENDS = 1e10, 2e10
 local MAX_PERMITS = 100
 local MAX_SHARE_MS = 4e15 -- so that each end is exact
 
--- A share's token without its terms, its permits and its limit. Nothing for other tokens.
+-- Splits a share's token into the token without its suffix, the permits and the limit. Returns
+-- nothing for other tokens.
 local function terms(token)
   local bare, permits, limit = string.match(token, '^(.*)%%p([1-9]%d*)/([1-9]%d*)$')
   if not bare then return end

@@ -1,9 +1,10 @@
--- The waiters of a connection that has let a grant expire, or has not answered a question: see
--- lib/watch and lib/question.
+-- Removing the waiters of a suspect connection: one that has let a grant expire, or has not
+-- answered a liveness check. See lib/watch and lib/question.
 require 'lib/watch'
 
--- Removes them all, wherever they stand, so that a stopped process delays the queue only once. Each is
--- told to ask again: if the process runs, their tickets bring them back. `me` is the caller's token.
+-- Removes the waiters of the channel `suspect`, wherever they stand, so that a stopped process
+-- delays the queue only once. Each is told to ask again: if the process runs, their tickets bring
+-- them back. `me` is the caller's token, whose entry stays.
 local function remove_suspect(suspect, me)
   if not suspect or suspect == NOBODY or suspect == NO_SUSPECT then return end
   local members = redis.pcall('ZRANGE', KEYS[QUEUE], '0', FAR_WATCH_CANDIDATES - 1)

@@ -1,9 +1,11 @@
--- Reports that begin and prolong an overload. No error here may prevent a release.
+-- Clients' reports of timeouts, which begin and prolong an overload. No error here may prevent a
+-- release.
 require 'lib/overload'
 
 local WASTED_IN_A_ROW = 3
 
--- A score for this time (ms), with a digit in place of its last one.
+-- Returns a score in the range of tombstones for the time `ms`, with its last digit replaced by
+-- `digit`.
 local function mark_of(ms, digit)
   return digits(TOMBSTONES + ms - ms % 10 + digit)
 end
@@ -15,9 +17,10 @@ local function count_wasted()
   return count
 end
 
--- A report is "COUNT SPREAD_MS". A crowd that mostly times out reports OVERLOADED. A lower count is that
--- of a caller whose time has run out, and matters only if that caller has the lock. Returns whether a
--- crowd has marked the lock.
+-- Handles a report "COUNT SPREAD_MS", which may begin or prolong an overload. A client with many
+-- callers that mostly time out (a crowd) reports the count OVERLOADED. A lower count is that of one
+-- caller whose time has run out, and matters only if that caller has the lock. Returns whether a
+-- crowd's report has marked the lock as overloaded.
 local function count_timeouts(report, is_holder)
   local count, spread_ms = string.match(report, '^([1-9]%d*) (%d+)$')
   if not count then return end

@@ -1,8 +1,9 @@
 -- Reading the value at a key, which any program may have written. `key` is an index of KEYS.
 
--- The beginning of the string at a key, false without one, or the server's refusal. A value may
--- have 512 MiB. The part that is read is longer than any token, so it never equals one by accident.
--- The numbers are text, since a server takes longer to format them than to find the key.
+-- Returns the beginning of the string at a key, false without one, or the server's refusal. A value
+-- may have 512 MiB. The part that is read is longer than any token, so it never equals one by
+-- accident. The offsets are passed as text, since a server takes longer to format numbers than to
+-- find the key.
 local function beginning(key)
   local value = redis.pcall('GETRANGE', KEYS[key], '0', '255')
   if value ~= '' then return value end
@@ -10,7 +11,8 @@ local function beginning(key)
   return there == 1 and value or there ~= 0 and there
 end
 
--- The same, or nil and the name of the type for other values.
+-- Returns the beginning of the string at a key, or false if the key is missing. For a value of
+-- another type, it returns nil and the name of the type.
 local function read(key)
   local value = beginning(key)
   if type(value) ~= 'table' then return value end

@@ -54,7 +54,7 @@ fn begins_with(fields: &[Answer], number: u64) -> bool {
         if first == itoa::Buffer::new().format(number).as_bytes())
 }
 
-/// The answer to an op that the reply lists.
+/// Parses the answer to an op that the batch's reply lists explicitly.
 fn listed(op: &Op, position: u64, answer: Answer) -> Option<MemberReply> {
     if let Answer::Array(fields) = &answer
         && let [_, Answer::Bytes(form), Answer::Bytes(error_text)] = fields.as_slice()
@@ -66,7 +66,8 @@ fn listed(op: &Op, position: u64, answer: Answer) -> Option<MemberReply> {
     read(op, position, answer).ok().map(Ok)
 }
 
-/// The answer to an op that the reply does not list.
+/// Returns the implied answer to an op that the batch's reply omits: a grant, or a release with
+/// nobody next.
 fn usual(op: &Op, wall_us: u64) -> Option<Reply> {
     match op {
         Op::Acquire { proposal: None, .. } => FencingToken::new(wall_us).map(Reply::Granted),

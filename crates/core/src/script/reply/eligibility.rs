@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::{Answer, fields::Fields};
 use crate::{Closure, Eligibility, MarkerCause};
 
-/// Removes them from the end of the reply.
+/// Removes the two fields of the marker check from the end of a reply, and parses them.
 pub(super) fn take(fields: &mut Vec<Answer>) -> Option<Eligibility> {
     let left = fields.pop()?;
     let word = fields.pop()?;

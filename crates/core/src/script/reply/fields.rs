@@ -12,7 +12,7 @@ use crate::{
 /// The remaining fields of a reply.
 pub(super) struct Fields(std::vec::IntoIter<Answer>);
 
-/// The replies of each op.
+/// Parsers for the whole reply of each op.
 impl Fields {
     pub(super) fn acquired(&mut self, token: &Token, waits: bool) -> Option<Reply> {
         match self.text()?.as_str() {
@@ -36,7 +36,7 @@ impl Fields {
         }
     }
 
-    /// A grant of the kind that the token asks for.
+    /// Parses a grant. It must be of the kind that the token asks for: exclusive, or a share.
     fn granted(&mut self, form: &str, token: &Token) -> Option<Reply> {
         let fencing_token = self.fencing_token()?;
         match (form, token.share()) {
@@ -53,7 +53,7 @@ impl Fields {
         let reply = self.acquired(token, waits)?;
         let last_fencing_token = self.fencing_token_or_none()?;
         let wall_us = self.whole()?;
-        // After a grant, its fencing token is the last one.
+        // Reject a grant whose fencing token differs from the reported last one.
         let granted = matches!(reply, Reply::Granted(own) if last_fencing_token != Some(own));
         (!granted).then(|| Reply::Voted { reply: Box::new(reply), last_fencing_token, wall_us })
     }
@@ -254,7 +254,7 @@ impl Fields {
     }
 }
 
-/// The parts of replies.
+/// Parsers for single fields of a reply.
 impl Fields {
     pub(super) fn new(fields: Vec<Answer>) -> Self {
         Self(fields.into_iter())
@@ -276,13 +276,14 @@ impl Fields {
         String::from_utf8(self.bytes()?).ok()
     }
 
-    /// The reason why no lock can be granted, if there is one.
+    /// Parses a field with the reason why no lock can be granted; `Some(None)` if the field is
+    /// empty.
     fn fault_or_none(&mut self) -> Option<Option<FenceFault>> {
         let word = self.text()?;
         if word.is_empty() { Some(None) } else { fault(&word).map(Some) }
     }
 
-    /// The reason why no lock can be granted.
+    /// Parses a field with the reason why no lock can be granted.
     fn fault(&mut self) -> Option<FenceFault> {
         fault(&self.text()?)
     }
@@ -311,7 +312,8 @@ impl Fields {
         }
     }
 
-    /// Another client holds the lock. Its token is never the caller's.
+    /// Parses the other holder of a lock and its remaining TTL. Rejects a reply in which that
+    /// holder has the caller's own token.
     fn held(&mut self, form: &str, token: &Token) -> Option<Held> {
         let holder = self.holder(form, token)?;
         Some(Held { holder, ttl_left: self.ttl_left()? })

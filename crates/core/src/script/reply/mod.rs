@@ -104,7 +104,7 @@ pub fn read(op: &Op, request: u64, answer: Answer) -> Result<Reply, Misread> {
     if fields.is_over() { reply.ok_or_else(malformed) } else { Err(malformed()) }
 }
 
-/// Parses the short reply of a common case, after its request number.
+/// Parses the one-string reply of a script's fast path. `rest` is what follows the request number.
 fn common(op: &Op, rest: &[u8]) -> Option<Reply> {
     match (op, rest) {
         _ if op.is_of_share() => None,
@@ -116,7 +116,7 @@ fn common(op: &Op, rest: &[u8]) -> Option<Reply> {
     }
 }
 
-/// The token has released its lock, and nobody is next.
+/// Returns the reply which says that the token has released its lock, and that nobody is next.
 fn released(token: &Token) -> Reply {
     let release = Release::Released(token.holder());
     Reply::Released(Released { release, next: Next::Nobody })
