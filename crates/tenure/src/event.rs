@@ -20,15 +20,16 @@ pub(crate) type Class = std::sync::Arc<str>;
 #[cfg(feature = "metrics")]
 static METRICS_ENABLED: AtomicBool = AtomicBool::new(true);
 
-/// Turns all metrics of this process on or off. A binding always has the feature `metrics`, and
-/// even without a recorder, the facade allocates the labels of each count.
+/// Turns all metrics of this process on or off. Bindings need this switch: they are always built
+/// with the feature `metrics`, and even without a recorder, the facade allocates the labels of each
+/// count.
 #[cfg(feature = "metrics")]
 pub fn set_metrics_enabled(is_enabled: bool) {
     METRICS_ENABLED.store(is_enabled, Ordering::Relaxed);
 }
 
-/// Reports to each version of the facade. Every version has a recorder of its own, and an exporter
-/// listens to only one.
+/// Reports a metric to both supported versions of the `metrics` crate. Every version has a recorder
+/// of its own, and an exporter listens to only one.
 macro_rules! report {
     ($($call:tt)+) => {
         #[cfg(feature = "metrics")]
@@ -58,12 +59,12 @@ fn shown(class: &Class) -> Shown<'_> {
     Shown::new(class.as_bytes())
 }
 
-/// The span of a call that acquires, in the caller's context.
+/// Creates the `tracing` span of an acquisition, in the caller's context.
 pub(crate) fn acquisition(key: &LockKey, class: &Class) -> tracing::Span {
     tracing::debug_span!("acquire", %key, class = %shown(class))
 }
 
-/// The span of work under a lock.
+/// Creates the `tracing` span of work under a lock.
 pub(crate) fn work(key: &LockKey, fencing_token: FencingToken) -> tracing::Span {
     tracing::debug_span!("work", %key, fencing_token = fencing_token.get())
 }
@@ -85,26 +86,29 @@ pub(crate) fn contended(key: &LockKey, class: &Class, holder: &Holder) {
     count!("tenure_contended_total", class);
 }
 
-/// A call has ended with its lock, or with all locks of its set.
+/// Counts a call that got its lock, or all locks of its set.
 #[cfg_attr(not(feature = "metrics"), expect(unused_variables, reason = "it is only counted"))]
 pub(crate) fn granted(class: &Class) {
     count!("tenure_granted_total", class);
 }
 
-/// A call has ended without its lock. It is not logged, since its caller gets the reason.
+/// Counts a call that ended without its lock. It is not logged, since its caller gets the reason.
 #[cfg_attr(not(feature = "metrics"), expect(unused_variables, reason = "it is only counted"))]
 pub(crate) fn refused(class: &Class, reason: ErrorKind) {
     count!("tenure_refused_total", "class" => Class::clone(class), "reason" => reason.name());
-    // Without this series, the alerts take the client for an older one, and read acquisitions.
+    // Create the series of grants even if there are none. Without it, the alert rules take the
+    // client for an older release, and read the count of acquisitions instead.
     report!(counter!("tenure_granted_total", "class" => Class::clone(class)).increment(0));
 }
 
-/// Logged as a warning, since a key without a TTL may never expire.
+/// Logs that another client holds the lock without a TTL. It is a warning, since such a key may
+/// never expire.
 pub(crate) fn held_without_end(key: &LockKey, class: &Class, holder: &Holder) {
     tracing::warn!(%key, class = %shown(class), %holder, "held by another client, without a TTL");
 }
 
-/// `is_repeated`: the call's previous attempt has failed in the same way.
+/// Logs and counts an attempt for which a server could not say whether the lock is free.
+/// `is_repeated` means that the call's previous attempt has failed in the same way.
 pub(crate) fn indeterminate(key: &LockKey, class: &Class, error: &NodeError, is_repeated: bool) {
     let what = "a server could not determine whether the lock is free";
     if is_repeated || error.is_ineligible() {
@@ -116,7 +120,8 @@ pub(crate) fn indeterminate(key: &LockKey, class: &Class, error: &NodeError, is_
     count!("tenure_indeterminate_total", class);
 }
 
-/// `is_repeated`: the lease's previous renewal has failed in the same way.
+/// Logs and counts a failed renewal. `is_repeated` means that the lease's previous renewal has
+/// failed in the same way, so no second warning is logged.
 pub(crate) fn renewal_failed(key: &LockKey, class: &Class, error: &NodeError, is_repeated: bool) {
     let what = "a renewal was not answered";
     if is_repeated {
@@ -149,7 +154,8 @@ pub(crate) fn release_unconfirmed(key: &LockKey, error: &NodeError) {
     tracing::warn!(%key, %error, "a release was not answered; it is repeated");
 }
 
-/// A call for a job is skipped, and no scheduled time is near.
+/// Warns that a call for a job was skipped although no scheduled time is near, which suggests a
+/// wrong time zone.
 pub(crate) fn off_schedule(key: &LockKey) {
     tracing::warn!(%key, "a skipped call is far from every scheduled time; check the time zone");
 }
@@ -180,7 +186,8 @@ pub(crate) enum NodeWarning {
     Evicts,
 }
 
-/// Each kind has its own event name, and its own label in the counter.
+/// Logs and counts a warning about a node. Each kind has its own event name, and its own label in
+/// the counter.
 pub(crate) fn node_warning(node: &str, warning: NodeWarning, error_text: &str) {
     macro_rules! warn {
         ($kind:literal, $message:literal) => {{
@@ -217,13 +224,14 @@ pub(crate) fn node_warning(node: &str, warning: NodeWarning, error_text: &str) {
     }
 }
 
-/// A server offers less than a lock can use.
+/// Warns that a server is below level A, so it lacks features that a lock can use.
 pub(crate) fn level(node: &str, level: Level) {
     let words = level.lost().unwrap_or_default();
     tracing::warn!(name: "tenure.node.level", node, %level, words, "the server is below level A");
 }
 
-/// A warning for the first failure only, since an outage may last.
+/// Logs that there is no connection to a server. Only the first failure is a warning, since an
+/// outage may last.
 pub(crate) fn node_lost(error: &NodeError, is_first: bool) {
     let cause = std::error::Error::source(error).map(tracing::field::display);
     let node = error.node();
@@ -234,18 +242,21 @@ pub(crate) fn node_lost(error: &NodeError, is_first: bool) {
     }
 }
 
-/// After a failover, or when a primary has given away its last slot.
+/// Logs that a primary no longer serves any locks: after a failover, or when it has given away its
+/// last slot.
 pub(crate) fn primary_replaced(node: &str, primary: &str) {
     tracing::info!(node, primary, "a primary has no locks any longer");
 }
 
-/// An open connection keeps its login, and a new one tries the last credentials.
+/// Warns that the login could not be renewed. An open connection keeps its login, and a new one
+/// tries the last credentials.
 pub(crate) fn login_not_renewed(error: &NodeError) {
     let cause = std::error::Error::source(error).map(tracing::field::display);
     tracing::warn!(node = error.node(), %error, cause, "the login was not renewed");
 }
 
-/// New connections go on with the certificates that were read last.
+/// Warns that the certificates could not be reloaded. New connections use the certificates that
+/// were read last.
 #[cfg(feature = "tls")]
 pub(crate) fn certificates_not_renewed(node: &str, cause: &str) {
     tracing::warn!(node, cause, "the certificates were not renewed");

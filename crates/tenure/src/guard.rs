@@ -41,7 +41,8 @@ use crate::{
 #[clippy::has_significant_drop]
 #[must_use = "if unused, the lock is released at once"]
 pub struct LockGuard {
-    // Declared before the engine, so that its release is queued before the last handle flushes.
+    // Declared before `engine`, so that it is dropped first: the release must be queued before the
+    // engine's last handle flushes the pending releases.
     holding: Holding,
     engine: Engine,
 }
@@ -63,12 +64,13 @@ impl LockGuard {
         self.holding.id()
     }
 
-    /// For a command that takes over the lease. The caller must keep a handle of the engine.
+    /// Takes the lease out of the guard without releasing it, for an engine command that takes it
+    /// over. The caller must keep a handle of the engine.
     pub(crate) fn into_holding(self) -> Holding {
         self.holding
     }
 
-    /// Lets a maximum hold begin now.
+    /// Restarts the maximum hold, so that the lease ends `longest` from now at the latest.
     pub(crate) fn restart_max_hold(&self, longest: Duration) {
         let end = clock::now() + longest;
         self.engine.send(Command::MoveHoldEnd { lease: self.holding.id(), end });
@@ -340,7 +342,7 @@ impl LockGuard {
         let (reply, answer) = oneshot::channel();
         self.engine.send(Command::Release { lease, reply: Some(reply), open });
         async move {
-            // Exempt from the task's budget, as in `Engine::ask`.
+            // Exempt from tokio's cooperative scheduling budget, as in `Engine::ask`.
             let answer = tokio::task::unconstrained(answer).await;
             answer.unwrap_or_else(|_| Err(ReleaseError::EngineStopped { key: self.key().clone() }))
         }
@@ -364,8 +366,8 @@ impl LockGuard {
     pub fn detach(mut self) -> Token {
         let lease = self.holding.disarm();
         let open = self.holding.cell().open_release();
-        // Marked at once, since another process may use the token before the engine reads the
-        // command.
+        // Mark the lease as released at once, since another process may use the token before the
+        // engine reads the command.
         self.holding.cell().lose(LossReason::Released);
         self.engine.send(Command::Detach { lease, open });
         self.token().clone()
@@ -402,7 +404,8 @@ impl fmt::Debug for LockGuard {
 pub struct Lease {
     id: LeaseId,
     cell: Arc<LeaseCell>,
-    /// Weak, since a lease that the work keeps must not delay the flush of the last handle.
+    /// A weak handle of the engine. Dropping the last strong handle flushes the pending releases,
+    /// and a lease that the work keeps must not delay that.
     engine: WeakEngine,
 }
 
@@ -444,7 +447,8 @@ impl Lease {
         self.cell.valid_for()
     }
 
-    /// The same without the maximum hold. The command lets its child clean up within this time.
+    /// Like `valid_for`, but ignores the maximum hold. The `tenure` command lets its child process
+    /// clean up within this time.
     #[doc(hidden)]
     #[must_use]
     pub fn key_valid_for(&self) -> Option<Duration> {
@@ -470,7 +474,7 @@ impl Lease {
     ///
     /// # Errors
     ///
-    /// [`Loss`], as there.
+    /// [`Loss`], as for `LockGuard::ensure_held`.
     pub fn ensure_held(&self) -> Result<(), Loss> {
         self.cell.ensure_held()
     }
@@ -480,7 +484,7 @@ impl Lease {
     ///
     /// # Errors
     ///
-    /// As there. After the release it is [`ExtendError::NotHeld`].
+    /// Those of `LockGuard::extend`. After the release it is [`ExtendError::NotHeld`].
     ///
     /// # Cancel safety
     ///
@@ -513,7 +517,7 @@ impl Lease {
     ///
     /// # Errors
     ///
-    /// As there. After the release it is [`RevalidateError::NotHeld`].
+    /// Those of `LockGuard::revalidate`. After the release it is [`RevalidateError::NotHeld`].
     ///
     /// # Cancel safety
     ///
@@ -524,8 +528,8 @@ impl Lease {
         result.unwrap_or_else(|| Err(RevalidateError::EngineStopped { key: self.key().clone() }))
     }
 
-    /// For the bindings of this workspace: has the release report that the holder's time ran out,
-    /// as after a dropped [`Lock::run`](crate::Lock::run).
+    /// Makes the release report that the holder's time ran out, as after a dropped
+    /// [`Lock::run`](crate::Lock::run). For the bindings of this workspace.
     #[doc(hidden)]
     pub fn record_cancelled_work(&self) {
         self.cell.record_cancelled_work();

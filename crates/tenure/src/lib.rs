@@ -293,7 +293,8 @@ pub use lock::{
 };
 pub use tenure_core::{FencingToken, Token};
 
-// Released programs name these at the root. The documentation shows each in its module only.
+// Programs written for earlier releases use these names at the crate root. The documentation shows
+// each in its module only.
 #[doc(hidden)]
 #[expect(deprecated, reason = "released programs name it")]
 pub use fence::FENCED_SET;

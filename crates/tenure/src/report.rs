@@ -35,7 +35,8 @@ pub struct NodeReport {
     /// tenure but the marker have a TTL, so any such policy may remove a held lock or the record of
     /// a run. `None` if the server evicts nothing, or hides its policy.
     pub eviction_policy: Option<String>,
-    /// Whether replicas had no trial to acknowledge, since another client held the lock.
+    /// Whether replication went untested: another client held the lock, so the replicas had no
+    /// trial write to acknowledge.
     pub(crate) is_inconclusive: bool,
 }
 

@@ -1,4 +1,4 @@
-//! Sends the events of one client to a subscriber of its own.
+//! Sends the events of one client to a `tracing` subscriber of its own.
 //!
 //! Without one, nothing is set for a thread. So the global subscriber applies, even if the program
 //! installs it after it has created its client.
@@ -20,9 +20,9 @@ pub(crate) fn with<T>(subscriber: Option<&Dispatch>, work: impl FnOnce() -> T) -
     result
 }
 
-/// Lets the work of a new thread use the subscriber of this one.
+/// Wraps the `work` of a new thread, so that it uses the current thread's subscriber.
 pub(crate) fn inherit<T>(work: impl FnOnce() -> T) -> impl FnOnce() -> T {
-    // A client may be created while its thread ends.
+    // The thread-local may be gone already, since a client may be created while its thread ends.
     let subscriber = OWN.try_with(|own| own.borrow().clone()).unwrap_or_default();
     move || with(subscriber.as_ref(), work)
 }

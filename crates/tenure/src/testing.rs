@@ -51,7 +51,7 @@ impl AsRef<Self> for Client {
     }
 }
 
-/// Takes a lock away: deletes its key, and lets this client look at its leases at once.
+/// Takes a lock away: deletes its key, and makes this client check its leases at once.
 ///
 /// When this returns, the `lost()` of the client's guard is resolved, with
 /// [`LossReason::Gone`](crate::LossReason::Gone) if the lock is free, or with
@@ -72,13 +72,13 @@ pub fn lose(client: &impl AsRef<Client>, key: impl AsRef<[u8]>) {
     block_on(client.engine().ask(|reply| Command::CheckLeases { reply }));
 }
 
-/// Lets all requests of this client go unanswered until [`restore`], like a server that hangs or a
+/// Leaves all requests of this client unanswered until [`restore`], like a server that hangs or a
 /// network that loses everything.
 pub fn stall(client: &impl AsRef<Client>) {
     set(client, Some(Fault::Stalled));
 }
 
-/// Lets all requests of this client be refused with an error of this kind until [`restore`]: for
+/// Makes all requests of this client fail with an error of this kind until [`restore`]: for
 /// example, [`NodeErrorKind::ReadOnly`] after a failover, or [`NodeErrorKind::Denied`].
 pub fn refuse(client: &impl AsRef<Client>, kind: NodeErrorKind) {
     set(client, Some(Fault::Refused(kind)));

@@ -1,4 +1,4 @@
-//! Addresses for a process with another working directory.
+//! Rewrites addresses with absolute paths, for a process with another working directory.
 
 use std::path;
 
@@ -11,8 +11,9 @@ use super::{
     split,
 };
 
-/// The valid addresses in a text, in our form and with absolute paths of files. A server without a
-/// password gets the common password file.
+/// Rewrites the addresses in `text` in tenure's own syntax, with absolute paths of files. A server
+/// without a password gets the common password file. An address that cannot be translated stays as
+/// it is.
 pub(crate) fn absolute(text: &str, common: &ServerSettings) -> String {
     let all: Vec<_> = split(text).iter().map(|address| one(address, common)).collect();
     all.join(",")
@@ -39,14 +40,16 @@ fn one(address: &str, common: &ServerSettings) -> String {
     format!("{scheme}://{place}{separator}{}", settings.join("&"))
 }
 
-/// The absolute path, or that of a pipe's copy. It stays relative if the working directory has no
-/// name in UTF-8, since an address cannot contain it.
+/// Returns the percent-encoded absolute path, or for a pipe the path of its copy. The path stays
+/// relative if the working directory's name is not UTF-8, since an address cannot contain such a
+/// name.
 fn encoded(path: &str, pipes: &Pipes) -> String {
     let absolute = path::absolute(path).ok().map(|path| pipes.path_for_others(path));
     let absolute = absolute.and_then(|path| path.into_os_string().into_string().ok());
     utf8_percent_encode(absolute.as_deref().unwrap_or(path), PATH).to_string()
 }
 
-/// Everything that an address could take for something else than a part of a path.
+/// The characters to percent-encode in a path, so that none is mistaken for the syntax of an
+/// address.
 pub(crate) const PATH: &AsciiSet =
     &NON_ALPHANUMERIC.remove(b'/').remove(b'.').remove(b'-').remove(b'_');

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::{Credentials, Login, Secret, file::NamedFile, password};
 
-/// A part of a login.
+/// A user name or password: either its value, or the file to read it from.
 pub(super) enum Credential {
     Fixed(Secret),
     InFile(NamedFile),
@@ -27,7 +27,8 @@ impl Credential {
     }
 }
 
-/// The login with these parts, which reads files again whenever it is asked.
+/// Builds a login from a user name and a password. If one is in a file that may change, the login
+/// reads it again whenever new credentials are needed.
 pub(super) fn login(
     user: Option<Credential>,
     password: Credential,

@@ -56,7 +56,7 @@ impl fmt::Debug for Credentials {
     }
 }
 
-/// Why there are no new credentials.
+/// The error of a source of credentials.
 pub(crate) type SourceError = Box<dyn Error + Send + Sync>;
 
 /// Returns the credentials of the next login to the named server.
@@ -64,7 +64,8 @@ pub(crate) trait CredentialSource: Send + Sync {
     fn ask<'a>(&'a self, server: &'a str) -> PendingCredentials<'a>;
 }
 
-/// Pending credentials. They stay on the thread that asks.
+/// The future that a source of credentials returns. It is not `Send`, so it stays on the thread
+/// that asks.
 type PendingCredentials<'a> = Pin<Box<dyn Future<Output = Result<Credentials, SourceError>> + 'a>>;
 
 impl<F> CredentialSource for F
@@ -78,9 +79,10 @@ where
 
 /// How to log in to a server.
 pub(crate) struct Login {
-    /// `None` until the source has answered, and after a refusal by the server.
+    /// The credentials of the next login; `None` until the source has answered, and after a refusal
+    /// by the server.
     current: Mutex<Option<Arc<Credentials>>>,
-    /// `None` if the credentials never change.
+    /// Where new credentials come from; `None` if they never change.
     source: Option<Arc<dyn CredentialSource>>,
 }
 
@@ -101,8 +103,8 @@ impl Login {
         self.current.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Sets the credentials of the next login. Equal ones are kept, so that connections need not
-    /// log in again.
+    /// Sets the credentials of the next login. If they equal the current ones, the current `Arc` is
+    /// kept, so that connections need not log in again.
     pub(crate) fn set(&self, new: Option<Credentials>) {
         let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
         if current.as_deref() != new.as_ref() {

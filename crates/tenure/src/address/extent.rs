@@ -14,10 +14,10 @@ impl Extent {
     /// Reads this part, and fails if it is too long.
     pub(super) fn read(self, file: impl Read) -> io::Result<Vec<u8>> {
         let (what, max_kib) = match self {
-            // More than any password: servers limit the argument of a command to this length
-            // before the login.
+            // 64 KiB is more than any password: before the login, servers limit the argument of a
+            // command to this length or less.
             Self::FirstLine => ("its first line", 64),
-            // Ten times the size of a system's whole set of authorities.
+            // 4 MiB is ten times the size of a system's whole set of certificate authorities.
             #[cfg(feature = "tls")]
             Self::Whole => ("it", 4 * 1024),
         };

@@ -16,7 +16,8 @@ use crate::platform;
 
 /// A file that an address names. Somebody may replace it while the client runs.
 pub(super) struct NamedFile {
-    /// "the password file" and the path as it was given, for messages.
+    /// How messages name the file: its purpose, such as "the password file", and its path as it was
+    /// given.
     name: String,
     content: Content,
     /// Whether every user of the host can read it.
@@ -24,9 +25,10 @@ pub(super) struct NamedFile {
 }
 
 enum Content {
-    /// The path is absolute, since the program may change its working directory.
+    /// A regular file, which is read anew each time. The path is absolute, since the program may
+    /// change its working directory.
     InFile { path: PathBuf, extent: Extent },
-    /// That of a pipe, or what the program has given instead of a file.
+    /// Bytes that never change: those read from a pipe, or given by the program instead of a file.
     Kept(Vec<u8>),
 }
 
@@ -41,7 +43,8 @@ impl NamedFile {
         let name = format!("{what} {}", Shown::quoted(path));
         let unread = |error| format!("{name} cannot be read: {error}");
         let path = path::absolute(path).map_err(unread)?;
-        // The writer of a named pipe may have removed it since.
+        // Check the cache first: the writer of a named pipe may have removed the pipe since it was
+        // read.
         if let Some(bytes) = pipes.read_before(&path, extent) {
             return Ok(Self { name, content: Content::Kept(bytes), is_public: false });
         }
@@ -56,7 +59,7 @@ impl NamedFile {
         Ok(Self { name, content, is_public })
     }
 
-    /// What a program gives instead of a file.
+    /// Wraps bytes that the program has given instead of a file.
     #[cfg(feature = "tls")]
     pub(super) fn in_memory(what: &str, bytes: &[u8]) -> Self {
         let name = format!("{what} in the TLS options");
@@ -92,7 +95,7 @@ impl NamedFile {
     }
 }
 
-/// A pipe that has taken the place of the file must not block the reader.
+/// Opens a regular file. If a pipe has replaced the file, this fails instead of blocking.
 fn open_regular(path: &Path) -> io::Result<File> {
     let file = platform::open_without_blocking(path)?;
     if !file.metadata()?.is_file() {

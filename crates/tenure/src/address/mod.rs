@@ -51,7 +51,7 @@ pub(crate) enum Address {
     Server(Arc<ServerAddress>),
 }
 
-/// The place of a store.
+/// Where the embedded store's file is.
 #[cfg(all(feature = "sqlite", unix))]
 #[derive(Clone, Debug)]
 pub(crate) enum Location {
@@ -73,12 +73,13 @@ impl fmt::Display for Location {
 
 /// A server's address and its credentials.
 pub(crate) struct ServerAddress {
-    /// The first one, if the topology has a list.
+    /// Where the server listens. For a cluster or sentinels, this is the first listed host.
     pub(crate) place: Endpoint,
     pub(crate) topology: Topology,
     /// How many replicas must acknowledge a grant or a renewal.
     pub(crate) replicas: u32,
-    /// `None` if the user has written this very address.
+    /// The cluster's or sentinels' address from which this one was derived; `None` if the user has
+    /// written this very address.
     pub(crate) origin: Option<Origin>,
     pub(crate) login: Option<Arc<Login>>,
     pub(crate) database: u32,
@@ -96,10 +97,10 @@ pub(crate) struct ServerAddress {
 /// Settings of a program for all servers of a client, in addition to their addresses.
 #[derive(Clone, Default)]
 pub(crate) struct ServerSettings {
-    /// The TLS configuration; `None` if each address is its own configuration.
+    /// The program's own TLS configuration; `None` if each address configures TLS itself.
     #[cfg(feature = "tls")]
     pub(crate) tls: Option<Arc<ClientConfig>>,
-    /// What each address with TLS has in addition to its own settings.
+    /// The TLS options that are added to the settings of each address with TLS.
     #[cfg(feature = "tls")]
     pub(crate) tls_options: TlsOptions,
     /// The user on every server.
@@ -130,8 +131,9 @@ impl ServerAddress {
             if host == server.host() && *port == server.port())
     }
 
-    /// One server of this address's topology, with the same login, database and TLS.
-    /// `announced_by`: who has named it, unless the address lists it.
+    /// Returns the address of one server in this address's topology, with the same login, database
+    /// and TLS. `announced_by` is the node or sentinel that has named the server, unless the
+    /// address lists it.
     pub(crate) fn at(&self, server: &HostPort, announced_by: Option<Arc<str>>) -> Self {
         Self {
             place: Endpoint::Tcp { host: server.host().to_owned(), port: server.port() },
@@ -152,7 +154,7 @@ impl ServerAddress {
         }
     }
 
-    /// The host; for a socket, this one.
+    /// Returns the host's name, or `localhost` for a Unix socket.
     pub(crate) fn host(&self) -> &str {
         match &self.place {
             Endpoint::Tcp { host, .. } => host,
@@ -184,7 +186,7 @@ impl ServerAddress {
         self.login.as_ref()?.current()
     }
 
-    /// The login, if the next one may need other credentials than the last.
+    /// Returns the login and its source of credentials, if the credentials can change.
     pub(crate) fn changing_login(&self) -> Option<(&Login, &Arc<dyn CredentialSource>)> {
         let login = self.login.as_deref()?;
         Some((login, login.source()?))
@@ -370,7 +372,7 @@ impl Address {
         if let Self::Server(server) = self { &server.warnings } else { &[] }
     }
 
-    /// Whether this source has the credentials of the server.
+    /// Whether the server gets its credentials from this source.
     fn asks(&self, source: &Arc<dyn CredentialSource>) -> bool {
         let Self::Server(server) = self else { return false };
         server.changing_login().is_some_and(|(_, own)| Arc::ptr_eq(own, source))
@@ -409,7 +411,8 @@ fn encrypted(_rest: &str, _hosts: Hosts, _common: &ServerSettings) -> Result<Add
 }
 
 fn memory(name: &str) -> Result<Address, String> {
-    // An address with a login must mean a server, and the name is shown in logs.
+    // Refuse a name that looks like a login: such an address must mean a server, and the name is
+    // shown in logs.
     if name.rsplit_once('@').is_some_and(|(login, _)| login.contains(':')) {
         return Err(
             "a table in memory has no login: the name after `memory://` has a `:` and an `@`"
@@ -430,7 +433,8 @@ fn store_at(path: &str) -> Result<Address, String> {
     if !path.starts_with('/') {
         return Err("the store needs an absolute path: `file:///var/lib/app/locks.db`".into());
     }
-    // As a part of the name, a setting would lead to another store, which excludes nobody.
+    // Refuse settings. As a part of the file's name, one would lead to a different store, whose
+    // locks do not exclude the intended store's holders.
     if path.split_once('?').is_some_and(|(_, query)| query.contains('=')) {
         return Err("the embedded store has no settings; write %3F for a ? in its name".into());
     }

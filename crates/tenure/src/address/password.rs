@@ -30,8 +30,9 @@ impl Secret {
     }
 }
 
-/// Replaces each occurrence of `secret`, ignoring the case of ASCII letters. The words that servers
-/// use in any case stay: a gap in them would reveal the password.
+/// Replaces each occurrence of `secret` with `***`, ignoring the case of ASCII letters. Occurrences
+/// within a server's standard message (`USUAL`) stay, since a gap in a known text would reveal the
+/// password.
 fn without(text: &str, secret: &str) -> String {
     if secret.is_empty() {
         return text.to_owned();
@@ -56,8 +57,8 @@ fn without(text: &str, secret: &str) -> String {
     kept + text.get(from..).unwrap_or_default()
 }
 
-/// What Redis and Valkey say about logins and permissions, and in other common errors: in lower
-/// case.
+/// The standard messages of Redis and Valkey about logins, permissions and other common errors, in
+/// lower case. `without` redacts nothing within them.
 const USUAL: [&str; 19] = [
     "wrongpass invalid username-password pair or user is disabled.",
     "noauth authentication required.",
@@ -102,7 +103,8 @@ pub(super) fn of_file(file: &NamedFile) -> Result<Secret, String> {
     }
 }
 
-/// A warning if white space surrounds the password in a file. It may be meant, so it stays.
+/// Returns a warning if white space surrounds the password in a file. The space may be intended, so
+/// it is not trimmed.
 pub(super) fn warning_of_space(file: &NamedFile) -> Option<String> {
     let Secret(password) = of_file(file).ok()?;
     let name = file.name();

@@ -10,12 +10,13 @@ use std::{
 use super::extent::Extent;
 use crate::platform;
 
-/// What was read from such files, for all addresses that name them. Clones share it.
+/// A cache of what was read from files that can be read only once, for all addresses that name
+/// them. Clones share it.
 #[derive(Clone, Default)]
 pub(crate) struct Pipes(Arc<Mutex<Vec<Pipe>>>);
 
 struct Pipe {
-    /// Absolute. One pipe may have several paths, such as `/dev/stdin` and `/dev/fd/0`.
+    /// The absolute path. One pipe may have several paths, such as `/dev/stdin` and `/dev/fd/0`.
     path: PathBuf,
     /// The device and the inode.
     identity: (u64, u64),
@@ -61,8 +62,9 @@ impl Pipes {
 
     /// The path at which another process finds what this absolute path had.
     ///
-    /// The path of a pipe that was read would block that process, or lead it to a descriptor of
-    /// its own with something else. So if no copy can be made, it gets a path that it refuses.
+    /// The original path of a pipe that was read would block that process, or name an unrelated
+    /// descriptor of its own. So the result is the path of a copy, or else `/dev/null`, which that
+    /// process refuses.
     pub(super) fn path_for_others(&self, path: PathBuf) -> PathBuf {
         let mut pipes = self.lock();
         let Some(pipe) = pipes.iter_mut().find(|pipe| pipe.path == path) else { return path };

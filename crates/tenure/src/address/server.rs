@@ -18,7 +18,7 @@ use super::{
 /// What the hosts in an address are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Hosts {
-    /// There is a path in their place.
+    /// There is no host, but the path of a Unix socket.
     None,
     One,
     Cluster,
@@ -60,7 +60,8 @@ pub(super) fn unix(rest: &str, common: &ServerSettings) -> Result<ServerAddress,
     server(rest, &settings, common, Hosts::None)
 }
 
-/// Splits off the settings. Those of TLS are refused: their user expects an encrypted connection.
+/// Splits off the settings of an address without TLS. TLS settings are refused, since whoever sets
+/// one expects an encrypted connection.
 fn plain(rest: &str) -> Result<(&str, Settings<'_>), String> {
     let (rest, settings) = with_settings(rest)?;
     match settings.of_tls()?.first() {
@@ -71,7 +72,7 @@ fn plain(rest: &str) -> Result<(&str, Settings<'_>), String> {
 
 fn with_settings(rest: &str) -> Result<(&str, Settings<'_>), String> {
     let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
-    // A path may have one, as the credentials of a templated systemd unit do.
+    // A file's path may contain an `@`, as the credentials of a templated systemd unit do.
     let is_stray = |(name, value): (&str, &str)| {
         name.contains('@') || value.contains('@') && !names_file(name)
     };
@@ -89,7 +90,8 @@ fn ends_with_place(text: &str) -> bool {
     place.starts_with('/') || authority.split(',').all(is_host) && database_in(path).is_ok()
 }
 
-/// The parent module's documentation says what errors may repeat.
+/// Parses the part of a server's address before the `?`, and applies its settings. The parent
+/// module's documentation says which parts of the address an error may repeat.
 fn server(
     rest: &str,
     settings: &Settings<'_>,
@@ -170,7 +172,7 @@ fn login_of(
     }
     let find = |what, path: &str| NamedFile::find(what, path, Extent::FirstLine, &common.pipes);
     let user = match user_file {
-        // Everybody may know a name, so its file needs no warning.
+        // A user name is no secret, so there is no warning if everyone can read its file.
         Some(path) => Some(Credential::InFile(find("the user name file", &decode(path)?)?)),
         None => user.map(Credential::fixed),
     };
@@ -194,7 +196,8 @@ fn login_of(
     }
 }
 
-/// A part of the login, from before the `@` or from the setting with this name.
+/// Returns the user name or password, from before the `@` or from the setting `name`. Fails if the
+/// two differ.
 fn one_of<'a>(
     name: &str,
     before_host: Option<&'a str>,
@@ -208,7 +211,8 @@ fn one_of<'a>(
     }
 }
 
-/// A part of the login, decoded: that of the address, or the program's for all servers.
+/// Returns the user name or password: the address's, decoded, or the one that the program has set
+/// for all servers. Fails if the two differ.
 fn or_of_program(
     name: &str,
     of_address: Option<&str>,
@@ -222,7 +226,7 @@ fn or_of_program(
     }
 }
 
-/// Reads the hosts. Returns the first one, too.
+/// Parses the list of hosts. Returns the first host, and the topology.
 fn topology(
     authority: &str,
     hosts: Hosts,
@@ -364,5 +368,6 @@ const SEVERAL_HOSTS: &str = "a list of hosts needs another scheme: `redis-cluste
 const DEFAULT_PORT: u16 = 6379;
 const SENTINEL_PORT: u16 = 26_379;
 
-/// Servers have 16 databases by default, and at most as many as an `int` can count.
+/// The largest database index. Servers have 16 databases by default, and at most as many as an
+/// `int` can count.
 const MAX_DATABASE: u32 = i32::MAX.unsigned_abs();

@@ -6,8 +6,8 @@ use super::decode;
 pub(super) struct Settings<'a>(Vec<(&'static str, &'a str)>);
 
 impl<'a> Settings<'a> {
-    /// `follows_place`: whether a valid host or socket precedes the `?`. If not, the `?` may be in
-    /// a password.
+    /// Parses the text after the `?`. `follows_place` says whether a valid host or socket precedes
+    /// the `?`. If not, the `?` may be in a password.
     ///
     /// # Errors
     ///
@@ -16,7 +16,8 @@ impl<'a> Settings<'a> {
         let mut settings = Self(Vec::new());
         for (given, value) in pairs(query) {
             let Some(name) = all().find(|known| *known == given) else {
-                // After `password`, the `&` may be a part of it.
+                // After the setting `password`, an unknown name may be the rest of a password with
+                // a raw `&`.
                 let is_no_secret = follows_place
                     && settings.get("password").is_none()
                     && looks_like_setting(given, value);
@@ -31,7 +32,7 @@ impl<'a> Settings<'a> {
         Ok(settings)
     }
 
-    /// The value as it is written.
+    /// Returns the value of a setting, still percent-encoded.
     pub(super) fn get(&self, name: &str) -> Option<&'a str> {
         self.0.iter().find(|(given, _)| *given == name).map(|(_, value)| *value)
     }
@@ -43,13 +44,14 @@ impl<'a> Settings<'a> {
     }
 }
 
-/// Generated passwords have digits or signs, and at most end with `=`.
+/// Whether `name=value` looks like a setting and not like a piece of a password. Generated
+/// passwords contain digits or symbols, and have `=` only at their end.
 fn looks_like_setting(name: &str, value: &str) -> bool {
     let is_word = name.chars().all(|c| c.is_ascii_alphabetic() || "_-.".contains(c));
     is_word && (1..=MAX_NAME).contains(&name.len()) && !value.trim_matches('=').is_empty()
 }
 
-/// No client has a setting with a longer name.
+/// The longest name that counts as a setting's. No client has a longer one.
 const MAX_NAME: usize = 40;
 
 fn unknown(name: Option<&str>) -> String {
@@ -107,5 +109,5 @@ const OF_TLS: [&str; 5] = ["ca", "cert", "key", "server_name", "insecure"];
 /// The only value of `insecure`. It is long on purpose, so that nobody uses it by accident.
 pub(super) const INSECURE: &str = "accept_any_certificate";
 
-/// The advice if a login may have broken the address.
+/// The advice to add to an error that a special character in the login may have caused.
 pub(super) const ENCODE: &str = "in a user name or password, percent-encode ? # / @ : % &";

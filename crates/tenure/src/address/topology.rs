@@ -21,7 +21,7 @@ pub(crate) enum Topology {
 pub(crate) struct Sentinels {
     pub(crate) listed: Vec<HostPort>,
     pub(crate) master_name: String,
-    /// `None` if they have no login of their own.
+    /// The login for the sentinels; `None` if they have none of their own.
     pub(crate) login: Option<Arc<Login>>,
 }
 
@@ -43,7 +43,8 @@ pub(crate) enum Source {
 }
 
 impl Topology {
-    /// A single server names other servers only if it is a node of a cluster.
+    /// Returns who names the primaries in this topology. A single server names other servers only
+    /// if it is a node of a cluster.
     pub(super) const fn source(&self) -> Source {
         match self {
             Self::Single | Self::Cluster(_) => Source::Cluster,
@@ -66,7 +67,7 @@ impl fmt::Display for Topology {
     }
 }
 
-/// Checks that an address may be one of several that vote.
+/// Checks that an address may be a member of a quorum.
 pub(super) fn may_vote(server: &ServerAddress) -> Result<(), ConfigError> {
     let reason = match server.topology {
         Topology::Single if server.replicas == 0 => return Ok(()),
@@ -83,7 +84,7 @@ pub(super) fn may_vote(server: &ServerAddress) -> Result<(), ConfigError> {
     Err(ConfigError::Address { reason: reason.into() })
 }
 
-/// Adds our form to the error of an address that other clients would take for sentinels, a
+/// Adds tenure's syntax to the error of an address that other clients would take for sentinels, a
 /// cluster or a connection string.
 pub(super) fn with_form(error: ConfigError, text: &str) -> ConfigError {
     let ConfigError::Address { reason } = error else { return error };

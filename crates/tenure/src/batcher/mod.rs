@@ -30,7 +30,7 @@ use crate::{
     error::{BatchError, BoxError, ConfigError, ErrorKind, RunError, WorkError},
 };
 
-/// The same in all clients.
+/// The default of `max_size`, which is the same in the clients of all languages.
 const DEFAULT_MAX_SIZE: usize = 100;
 
 /// Lets one hold of a lock serve all orders that wait for it in this process.
@@ -186,7 +186,7 @@ impl<K: Clone + Eq + Hash, V, R> Batcher<K, V, R> {
         let (number, has_begun_batch) = state.join(key, order);
         drop(state);
         if has_begun_batch {
-            // If the channel is full, the worker is about to look anyway.
+            // If the channel is full, a wake-up of the worker is pending already.
             _ = self.wake.try_send(());
         }
         Ok(Seat { state: &self.state, order: number })
@@ -210,7 +210,7 @@ impl<K, V, R> fmt::Debug for Batcher<K, V, R> {
     }
 }
 
-/// A caller's seat, in whichever batch has its order. Dropping the seat withdraws the order.
+/// A caller's membership in whichever batch has its order. Dropping the seat withdraws the order.
 struct Seat<'a, K: Eq + Hash, V, R> {
     state: &'a Mutex<State<K, V, R>>,
     order: OrderNumber,
@@ -221,7 +221,8 @@ impl<K: Eq + Hash, V, R> Seat<'_, K, V, R> {
     fn withdraw(&self, has_error: bool) -> Option<Order<V, R>> {
         let mut state = locked(self.state);
         let batch = state.batch_of(self.order)?;
-        // A caller's first batch is about to time out too, and only it can tell busy from an outage.
+        // If the caller has no error yet and the worker has begun its batch, await that batch: it
+        // is about to time out too, and only it can tell a busy lock from an outage.
         if !has_error && batch.abort.is_some() {
             return None;
         }
@@ -233,7 +234,7 @@ impl<K: Eq + Hash, V, R> Drop for Seat<'_, K, V, R> {
     fn drop(&mut self) {
         let mut state = locked(self.state);
         let (order, deserted) = state.leave(self.order);
-        // The order's destructor is the user's code.
+        // Unlock first, since the order's destructor is the user's code.
         drop(state);
         drop(order);
         if let Some(batch) = deserted {
@@ -287,7 +288,8 @@ impl<K: Clone + Eq + Hash, V, R> Worker<K, V, R> {
         W: Future<Output = Result<HashMap<String, R>, BoxError>>,
     {
         let mut taken = BTreeMap::new();
-        // Not the work's output, which `run_fallible` drops after an unconfirmed release.
+        // The results are stored here and not returned by the work, since `run_fallible` drops the
+        // work's output after an unconfirmed release.
         let mut results = HashMap::new();
         let hold = async {
             let lock = lock_of(&key).max_wait(self.wait);
@@ -308,7 +310,8 @@ impl<K: Clone + Eq + Hash, V, R> Worker<K, V, R> {
             });
             ran.await
         };
-        // An aborted batch has nobody to answer. Its work is dropped where a panic is still caught.
+        // An aborted batch has no caller to answer. Its work is dropped inside `caught`, so a panic
+        // in a destructor is caught too.
         let ran = caught(async { Abortable::new(hold, aborted).await.unwrap_or(Ok(())) }).await;
         let error = match ran {
             Ok(()) | Err(WorkError::Lock(RunError::Release { .. })) => BatchError::NoResult,
@@ -327,7 +330,8 @@ impl<K: Clone + Eq + Hash, V, R> Worker<K, V, R> {
         }
     }
 
-    /// Returns the orders of a granted batch, with those that fill its vacant seats.
+    /// Fills a granted batch with orders from other batches, closes it to new orders, and returns
+    /// its orders.
     fn fill_and_seal(&self, number: OrderNumber) -> Vec<Order<V, R>> {
         let mut state = locked(&self.state);
         let emptied = state.fill(number);
@@ -347,7 +351,8 @@ impl<K, V, R> Drop for Worker<K, V, R> {
     }
 }
 
-/// All batches share the worker, so a panic must end only its own.
+/// Runs a batch, and turns a panic into its error. All batches share the worker, so a panic must
+/// end only its own batch.
 async fn caught(batch: impl Future<Output = Result<(), WorkError>>) -> Result<(), WorkError> {
     let mut batch = pin!(batch);
     poll_fn(|cx| {

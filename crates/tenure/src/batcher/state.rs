@@ -11,7 +11,8 @@ use tokio::sync::oneshot;
 
 use crate::error::BatchError;
 
-/// Counts the orders as they join. A batch is known by the number of its first order.
+/// An order's serial number, assigned when it joins. A batch is identified by the number of its
+/// first order.
 pub(super) type OrderNumber = u64;
 
 /// The batches of one batcher. One mutex covers all of them, so an order is either taken or
@@ -150,7 +151,8 @@ impl<K: Eq + Hash, V, R> State<K, V, R> {
     }
 }
 
-/// What a caller leaves behind: its order, and its batch.
+/// The result of `leave`: the caller's order if it was still waiting, and its batch if that has no
+/// caller left.
 type Left<K, V, R> = (Option<Order<V, R>>, Option<Batch<K, V, R>>);
 
 /// The orders that one acquisition serves.

@@ -42,7 +42,8 @@ pub use set::{LockSet, LockSetGuard};
 pub use shares::{RwLock, Semaphore};
 pub use thread_owner::{ThreadGuard, ThreadOwner};
 
-// Released programs name these here. The documentation shows each in its module only.
+// Existing programs import these from this module. The documentation shows each in its own module
+// only.
 #[doc(hidden)]
 pub use {
     crate::lock::{Leader, Renewal},
@@ -365,7 +366,7 @@ impl LockGuard {
     }
 }
 
-/// Prints the same as the async type.
+/// Implements `Debug` for blocking types by delegating to the async types that they wrap.
 macro_rules! debug_as_twin {
     ($($name:ident),+) => {
         $(impl fmt::Debug for $name {

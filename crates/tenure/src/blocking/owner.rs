@@ -13,7 +13,8 @@ use crate::{
     lock::{self, finish, flatten_boxed, flatten_typed},
 };
 
-/// See [`crate::Owner`]. [`ThreadOwner`](super::ThreadOwner) saves passing one on.
+/// See [`crate::Owner`]. With [`ThreadOwner`](super::ThreadOwner), nested calls need not pass an
+/// owner on.
 ///
 /// ```
 /// use tenure::blocking::{Client, Owner};

@@ -40,7 +40,7 @@ impl ThreadOwner {
     ///
     /// # Errors
     ///
-    /// As there.
+    /// The same as for that method of `Owner`.
     pub fn acquire(lock: &Lock) -> Result<ThreadGuard, AcquireError> {
         Owner::of_this_thread().acquire(lock).map(ThreadGuard::new)
     }
@@ -49,7 +49,7 @@ impl ThreadOwner {
     ///
     /// # Errors
     ///
-    /// As there.
+    /// The same as for that method of `Owner`.
     pub fn acquire_within(lock: &Lock, longest: Duration) -> Result<ThreadGuard, AcquireError> {
         Owner::of_this_thread().acquire_within(lock, longest).map(ThreadGuard::new)
     }
@@ -58,7 +58,7 @@ impl ThreadOwner {
     ///
     /// # Errors
     ///
-    /// As there.
+    /// The same as for that method of `Owner`.
     pub fn try_acquire(lock: &Lock) -> Result<Option<ThreadGuard>, AcquireError> {
         Ok(Owner::of_this_thread().try_acquire(lock)?.map(ThreadGuard::new))
     }
@@ -67,7 +67,7 @@ impl ThreadOwner {
     ///
     /// # Errors
     ///
-    /// As there.
+    /// The same as for that method of `Owner`.
     pub fn acquire_all(set: &LockSet) -> Result<ThreadGuard<ReentrantSetGuard>, AcquireError> {
         Owner::of_this_thread().acquire_all(set).map(ThreadGuard::new)
     }
@@ -76,7 +76,7 @@ impl ThreadOwner {
     ///
     /// # Errors
     ///
-    /// As there.
+    /// The same as for that method of `Owner`.
     pub fn try_acquire_all(
         set: &LockSet,
     ) -> Result<Option<ThreadGuard<ReentrantSetGuard>>, AcquireError> {
@@ -87,7 +87,7 @@ impl ThreadOwner {
     ///
     /// # Errors
     ///
-    /// As there.
+    /// The same as for that method of `Owner`.
     pub fn run<T>(lock: &Lock, work: impl FnOnce(Lease) -> T) -> Result<T, RunError<T>> {
         Owner::of_this_thread().run(lock, work)
     }
@@ -96,7 +96,7 @@ impl ThreadOwner {
     ///
     /// # Errors
     ///
-    /// As there.
+    /// The same as for that method of `Owner`.
     pub fn run_fallible<T>(
         lock: &Lock,
         work: impl FnOnce(Lease) -> Result<T, BoxError>,
@@ -108,7 +108,7 @@ impl ThreadOwner {
     ///
     /// # Errors
     ///
-    /// As there.
+    /// The same as for that method of `Owner`.
     pub fn run_typed<T, E: From<WorkError>>(
         lock: &Lock,
         work: impl FnOnce(Lease) -> Result<T, E>,
@@ -128,7 +128,7 @@ impl ThreadOwner {
 /// # Ok::<_, Box<dyn std::error::Error>>(())
 /// ```
 ///
-/// The guard itself stays:
+/// The guard itself cannot leave the thread:
 ///
 /// ```compile_fail,E0277
 /// # let lock = tenure::blocking::Client::connect("memory://")?.lock("order:7");
@@ -141,7 +141,7 @@ impl ThreadOwner {
 #[derive(Debug)]
 pub struct ThreadGuard<G = ReentrantGuard> {
     guard: G,
-    /// Like the guard of a mutex, it is `Sync` but not `Send`.
+    /// Makes this type `Sync` but not `Send`, like the guard of a mutex.
     not_send: PhantomData<MutexGuard<'static, ()>>,
 }
 
@@ -156,7 +156,7 @@ impl ThreadGuard {
     ///
     /// # Errors
     ///
-    /// As there.
+    /// The same as for `ReentrantGuard::release`.
     pub fn release(self) -> Result<(), ReleaseError> {
         self.guard.release()
     }
@@ -167,13 +167,14 @@ impl ThreadGuard<ReentrantSetGuard> {
     ///
     /// # Errors
     ///
-    /// As there.
+    /// The same as for `ReentrantSetGuard::release`.
     pub fn release(self) -> Result<(), ReleaseError> {
         self.guard.release()
     }
 }
 
-/// Only shared: through a mutable reference, the inner guard could be swapped out and sent away.
+/// There is no `DerefMut`: through a mutable reference, the inner guard could be swapped out and
+/// sent to another thread.
 impl<G> Deref for ThreadGuard<G> {
     type Target = G;
 

@@ -32,7 +32,7 @@ const RANGES: [(u8, u8); 5] = [(0, 59), (0, 23), (1, 31), (1, 12), (0, 6)];
 pub(super) type Day = (u32, u32, Weekday);
 
 pub(super) struct Expression {
-    /// In the spelling of a crontab, which released clients can read in a record.
+    /// The expression in crontab syntax, which released clients can parse from a job's record.
     text: String,
     cron: Cron,
     has_every_hour: bool,
@@ -59,8 +59,9 @@ impl Expression {
         Ok(Self { text, cron, has_every_hour })
     }
 
-    /// The spelling of the times at which Kubernetes starts a job with this expression. It takes
-    /// `*/2` in a day field for a range, so either day field may match, where cron needs both.
+    /// Returns a cron expression for the times at which Kubernetes starts a job with this
+    /// expression. Kubernetes takes `*/2` in a day field for a range, so either day field may
+    /// match, where cron needs both.
     pub(super) fn text_for_kubernetes(&self) -> String {
         let fields = self.text.split(' ').zip(RANGES).enumerate();
         let fields = fields.map(|(place, (field, (first, last)))| match field.strip_prefix("*/") {
@@ -74,7 +75,7 @@ impl Expression {
         matches(&self.cron, day)
     }
 
-    /// For each hour of a day that matches, its minutes as bits.
+    /// Returns a bit mask of the matching minutes for each hour of a matching day.
     pub(super) fn times_of_day(&self) -> [u64; 24] {
         let pattern = &self.cron.pattern;
         let minutes = pattern.minutes.values().into_iter().map(|minute| 1_u64 << minute).sum();
@@ -96,7 +97,7 @@ impl Expression {
         self.has_every_hour
     }
 
-    /// The first time that matches, this one included.
+    /// Returns the first matching wall-clock time at or after `wall`.
     pub(super) fn first_from(&self, wall: DateTime) -> Option<DateTime> {
         self.cron.find_next_occurrence(&wall, true).ok()
     }
@@ -106,7 +107,8 @@ impl Expression {
     }
 }
 
-/// The error for another number of fields, with the five that are probably meant.
+/// Returns the error for an expression without exactly five fields. It suggests the five that are
+/// probably meant.
 fn not_five_fields(fields: &[&str]) -> ConfigError {
     let bound = "it needs five fields (minute, hour, day of month, month, day of week), as in \
                  '30 7 * * *'";
@@ -141,7 +143,7 @@ fn parse_nickname(nickname: &str) -> Result<Cron, ConfigError> {
     }
 }
 
-/// Also returns the fields in the spelling of a crontab.
+/// Parses the five fields. Returns them in crontab syntax, and in parsed form.
 fn parse_fields(given: [&str; 5]) -> Result<(String, Cron), ConfigError> {
     let mut fields: [String; 5] = Default::default();
     for (field, (given, range)) in fields.iter_mut().zip(given.into_iter().zip(RANGES)) {
@@ -154,7 +156,8 @@ fn parse_fields(given: [&str; 5]) -> Result<(String, Cron), ConfigError> {
         }
     }
     let [_, _, day, _, weekday] = &fields;
-    // For cron, `*/2` is a star too; for croner it is not.
+    // A day must match both day fields if one starts with `*`. cron counts `*/2` as a star too, but
+    // croner does not.
     let needs_both = day.starts_with('*') || weekday.starts_with('*');
     let text = fields.join(" ");
     match CronParser::builder().dom_and_dow(needs_both).build().parse(&text) {
@@ -163,7 +166,8 @@ fn parse_fields(given: [&str; 5]) -> Result<(String, Cron), ConfigError> {
     }
 }
 
-/// A field without the forms that only Kubernetes knows: `?` is a star, and `5/15` is `5-59/15`.
+/// Rewrites the forms that only Kubernetes knows in crontab syntax: `?` becomes `*`, and `5/15`
+/// becomes `5-59/15`.
 fn respelled(field: &str, (first, last): (u8, u8)) -> String {
     let items = field.split(',').map(|item| match item.split_once('/') {
         Some(("?", step)) => format!("{first}-{last}/{step}"),
@@ -184,7 +188,7 @@ fn is_valid(field: &str, place: usize) -> bool {
         && !pattern.days_of_week.has_modifiers()
 }
 
-/// Each date with each weekday, on which it falls in some year.
+/// Returns every combination of month, day of the month and weekday.
 pub(super) fn all_days() -> impl Iterator<Item = Day> {
     let dates = (1..=12).flat_map(|month| (1..=31).map(move |day| (month, day)));
     dates.flat_map(|(month, day)| {

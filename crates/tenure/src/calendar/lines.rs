@@ -3,7 +3,8 @@
 use super::expression::{Expression, WHOLE, all_days, refused};
 use crate::error::ConfigError;
 
-/// The record of a run carries the text.
+/// The longest text of a job's expressions. It is limited because the record of each run contains
+/// it.
 const MAX_BYTES: usize = 200;
 
 pub(super) struct Lines {
@@ -41,7 +42,7 @@ impl Lines {
         self.expressions.iter()
     }
 
-    /// The times that Kubernetes reads in these lines, if they are other ones.
+    /// Returns these lines as Kubernetes reads them, or `None` if it schedules the same times.
     pub(super) fn in_kubernetes(&self) -> Option<Self> {
         let text = self.iter().map(Expression::text_for_kubernetes).collect::<Vec<_>>().join("; ");
         if text == self.text {
@@ -66,7 +67,8 @@ impl Lines {
         })
     }
 
-    /// Such a line follows another rule when the clocks change.
+    /// Whether a line matches all 24 hours. Such a line follows another rule when the clocks
+    /// change.
     fn has_hourly_line(&self) -> bool {
         self.iter().any(Expression::has_every_hour)
     }

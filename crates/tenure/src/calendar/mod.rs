@@ -152,8 +152,8 @@ impl Calendar {
         format!("{:.0}", time.display_with_offset(self.zone.offset_at(time)))
     }
 
-    /// The scheduled time that a call at this time belongs to: the latest one, unless the call is
-    /// just early for the next.
+    /// Returns the scheduled time that a call at `at` belongs to: the latest one, unless the call
+    /// comes within the tolerance before the next.
     pub(crate) fn scheduled_for(&self, at: SystemTime, tolerance: Duration) -> Option<SystemTime> {
         match self.next(at) {
             Some(next) if self.opens_at(next, tolerance) <= at => Some(next),
@@ -178,7 +178,8 @@ impl Calendar {
         of_lines.min().map(Timestamp::as_second)
     }
 
-    /// The first moment from this one on at which the clocks show a time that matches.
+    /// Returns the first moment, at or after `from`, at which the zone's clocks show a matching
+    /// time.
     fn first_shown_from(&self, line: &Expression, mut from: Timestamp) -> Option<Timestamp> {
         loop {
             let offset = self.zone.offset_at(from);
@@ -191,8 +192,8 @@ impl Calendar {
         }
     }
 
-    /// The first moment from this one on at which the clocks reach or pass a time that matches,
-    /// and have not done so before.
+    /// Returns the first moment, at or after `from`, at which the zone's clocks reach or jump over
+    /// a matching time for the first time.
     fn first_reached_from(&self, line: &Expression, from: Timestamp) -> Option<Timestamp> {
         // If the clocks jump at `from`, the times that they skip are still to come.
         let just_before = Timestamp::from_second(from.as_second() - 1).ok()?;

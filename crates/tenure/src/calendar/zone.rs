@@ -12,14 +12,15 @@ use tenure_core::Shown;
 
 use crate::error::ConfigError;
 
-/// Zones are compared from 2026 to 2060. Their history does not matter to a job, and fixed bounds
-/// give every host the same answer.
+/// The start of the years in which zones are compared, 2026 to 2060. Their history does not matter
+/// to a job, and fixed bounds give every host the same answer.
 const COMPARED_FROM: Timestamp = Timestamp::constant(1_767_225_600, 0);
 const COMPARED_UNTIL: Timestamp = Timestamp::constant(2_840_140_800, 0);
 
 const LOCALTIME: &str = "/etc/localtime";
 
-/// How the names of places begin. Other names, such as "Zulu", may be links to a replaced file.
+/// The prefixes of the geographic zone names. Other names, such as "Zulu", may be links to a
+/// replaced file.
 const AREAS: [&str; 7] =
     ["Africa/", "America/", "Asia/", "Atlantic/", "Australia/", "Europe/", "Pacific/"];
 
@@ -32,12 +33,13 @@ pub(super) struct Zone {
 impl Zone {
     pub(super) fn named(name: &str) -> Result<Self, ConfigError> {
         let refused = || unknown("the time zone", name.as_bytes());
-        // The database answers to these, but neither names a zone that other hosts could find.
+        // The time zone database accepts these names, but neither names a zone that other hosts
+        // could find.
         if ["Etc/Unknown", "localtime"].iter().any(|other| name.eq_ignore_ascii_case(other)) {
             return Err(refused());
         }
         let rules = if name.eq_ignore_ascii_case("UTC") || name == "Etc/UTC" {
-            // The default of most hosts works in an image without tzdata too.
+            // UTC, the default of most hosts, must also work in an image without tzdata.
             Ok(TimeZone::UTC)
         } else if name.starts_with(['+', '-']) {
             DateTimeParser::new().parse_time_zone(name)
@@ -85,9 +87,9 @@ impl Zone {
         zone.ok_or_else(|| unknown("CRON_TZ", value.as_encoded_bytes()))
     }
 
-    /// These rules under a name that means them on other hosts too. The name that the host claims
-    /// may not: a file that is mounted over a container's `/etc/localtime` replaces the target of
-    /// that link, which is still called `Etc/UTC`.
+    /// Returns a zone with these rules, under a name that means the same rules on other hosts. The
+    /// name that the host claims may be wrong: a file that is mounted over a container's
+    /// `/etc/localtime` replaces the target of that link, which is still called `Etc/UTC`.
     pub(super) fn identified(claimed: Option<&str>, rules: TimeZone) -> Option<Self> {
         if let Some(name) = claimed
             && Self::named(name).is_ok_and(|zone| offsets(&zone.rules) == offsets(&rules))
@@ -97,7 +99,8 @@ impl Zone {
         Self::with_offset(&rules).or_else(|| Self::in_database(&rules))
     }
 
-    /// A place whose clocks follow these rules, preferably one that also has their history.
+    /// Finds a geographic zone whose clocks follow these rules, preferably one that also has their
+    /// history.
     fn in_database(rules: &TimeZone) -> Option<Self> {
         let ours = offsets(rules);
         let our_history = history(rules);
@@ -108,7 +111,8 @@ impl Zone {
         alike.min_by_key(|zone| (history(&zone.rules) != our_history, zone.name.clone()))
     }
 
-    /// These rules under their own name, or under their offset if that never changes.
+    /// Returns a zone with these rules, named by their IANA name, or else by their offset if that
+    /// never changes.
     pub(super) fn with_name(rules: TimeZone) -> Option<Self> {
         match rules.iana_name() {
             Some(name) => Some(Self { name: name.into(), rules }),
@@ -155,7 +159,8 @@ impl PartialEq for Zone {
 
 impl Eq for Zone {}
 
-/// Each offset in the years that are compared, and when it begins.
+/// Returns each UTC offset of the zone from `COMPARED_FROM` to `COMPARED_UNTIL`, with the time at
+/// which it begins.
 fn offsets(rules: &TimeZone) -> Vec<(Timestamp, Offset)> {
     let mut offsets = vec![(COMPARED_FROM, rules.to_offset(COMPARED_FROM))];
     let changes = rules.following(COMPARED_FROM).map(|to| (to.timestamp(), to.offset()));
@@ -164,7 +169,7 @@ fn offsets(rules: &TimeZone) -> Vec<(Timestamp, Offset)> {
     offsets
 }
 
-/// When the clocks were changed before the years that are compared.
+/// Returns the times at which the zone's clocks were changed before `COMPARED_FROM`.
 fn history(rules: &TimeZone) -> Vec<Timestamp> {
     rules.preceding(COMPARED_FROM).map(|change| change.timestamp()).collect()
 }

@@ -29,7 +29,7 @@ use crate::{
 #[derive(Clone, Default)]
 #[must_use = "a builder does nothing until it connects"]
 pub struct ClientBuilder {
-    /// They may contain passwords.
+    /// The addresses as they were given. They may contain passwords.
     pub(super) addresses: Vec<String>,
     common: ServerSettings,
     subscriber: Option<tracing::Dispatch>,

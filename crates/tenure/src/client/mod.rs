@@ -58,8 +58,8 @@ pub struct Client {
     warnings: Arc<[String]>,
     /// The name of the first address that is not a server.
     table: Option<Arc<str>>,
-    /// For a restart. Its functions are only called by a new engine, so no panic can leave them in a
-    /// state that a caller sees.
+    /// The builder that made this client, kept for `restart`. Only a new engine calls its
+    /// functions, so no panic can leave them in a state that a caller sees.
     builder: Arc<AssertUnwindSafe<ClientBuilder>>,
 }
 
@@ -413,7 +413,8 @@ impl fmt::Debug for Client {
     }
 }
 
-/// `host/pid`. A long host name is cut; the process id still distinguishes holders.
+/// Returns the default holder label, `host/pid`. A long host name is cut; the process id still
+/// distinguishes holders.
 fn default_label() -> HolderLabel {
     #[cfg(feature = "simulation")]
     if let Some(host) = crate::platform::host::current() {
@@ -425,5 +426,6 @@ fn default_label() -> HolderLabel {
     label.unwrap_or_default()
 }
 
-/// Leaves room for a slash and the largest process id, 2^32.
+/// The longest host name in a default label. It leaves room for a slash and the largest process id,
+/// 2^32.
 const MAX_HOST: usize = HolderLabel::MAX_BYTES - 11;

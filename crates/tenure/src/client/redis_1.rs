@@ -79,8 +79,8 @@ fn at(host: &str, port: u16) -> String {
     if host.contains(':') { format!("[{encoded}]:{port}") } else { format!("{encoded}:{port}") }
 }
 
-/// Everything that an address could take for something else than a part of a host name or an IPv6
-/// address.
+/// The characters to percent-encode in a host name or an IPv6 address, so that none is mistaken for
+/// the syntax of an address.
 const HOST: &AsciiSet = &NON_ALPHANUMERIC.remove(b':').remove(b'.').remove(b'-').remove(b'_');
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! What the rules judge. Nothing here knows how it was read.
+//! The facts about a setup that the doctor's rules judge. Nothing here knows how they were read.
 
 use std::time::Duration;
 
@@ -34,9 +34,9 @@ pub(super) struct ServerFacts {
     pub(super) trial: Result<Trial, Untried>,
     /// Whether its address says `durable=yes`.
     pub(super) is_declared_durable: bool,
-    /// `None` for a store or a table in memory.
+    /// What the server says about itself; `None` for a store or a table in memory.
     pub(super) readings: Option<Readings>,
-    /// `None` outside a cluster.
+    /// The primary's view of its shard; `None` outside a cluster.
     pub(super) shard: Option<Known<Shard>>,
     /// How many replicas its cluster or its sentinels know, connected or not.
     pub(super) known_replicas: Known<u64>,
@@ -49,7 +49,7 @@ pub(super) struct ReplicaFacts {
     pub(super) name: String,
     /// Whether it has `cluster-replica-no-failover`.
     pub(super) refuses_promotion: bool,
-    /// Or else why it accepted no connection.
+    /// What the replica says about itself, or why it accepted no connection.
     pub(super) readings: Known<Readings>,
 }
 
@@ -59,9 +59,9 @@ pub(super) struct Shard {
     pub(super) replicas: Vec<ClusterReplica>,
     /// The slots that it is giving away or receiving.
     pub(super) open_slots: Vec<u16>,
-    /// The primaries with slots, which elect successors.
+    /// The number of primaries with slots. They elect a failed primary's successor.
     pub(super) primaries: u64,
-    /// Those among them that have not failed, without itself.
+    /// The number of primaries with slots that have not failed, not counting this one.
     pub(super) other_live_primaries: u64,
 }
 
@@ -69,26 +69,26 @@ pub(super) struct Shard {
 #[derive(Clone, Debug)]
 pub(super) struct ClusterReplica {
     pub(super) id: String,
-    /// `None` if the cluster has lost it.
+    /// The replica's address; `None` if the cluster no longer knows it.
     pub(super) address: Option<HostPort>,
     pub(super) refuses_promotion: bool,
 }
 
-/// The trials of a setup.
+/// The results of trying to acquire and release a lock on a setup's servers.
 #[derive(Debug)]
 pub(crate) enum Trials {
-    /// One for each address.
+    /// One report for each address.
     OfNodes(Vec<NodeReport>),
-    /// One for each shard that a key leads to, under the name of its primary.
+    /// One report for each shard that a key leads to, under the name of its primary.
     OfShards(Vec<NodeReport>),
 }
 
-/// Why a server was not tried.
+/// Why no trial lock was acquired on a server.
 #[derive(Debug)]
 pub(super) enum Untried {
-    /// No key leads there.
+    /// No trial key maps to this server.
     NoKey,
-    /// The monitor's user may not lock.
+    /// The doctor ran for monitoring, as a user without the permission to lock.
     Denied,
 }
 
@@ -102,7 +102,7 @@ pub(super) struct Trial {
 /// What a server says about itself.
 #[derive(Clone, Debug)]
 pub(super) struct Readings {
-    /// Whether it accepted the connection for these questions.
+    /// Whether the server accepted the doctor's connection.
     pub(super) is_connected: bool,
     pub(super) version: Known<String>,
     pub(super) memory: Known<Memory>,
@@ -117,20 +117,21 @@ pub(super) struct Readings {
     pub(super) is_linked: Known<bool>,
     /// Whether its `replica-priority` is 0, so that sentinels never promote it.
     pub(super) has_no_priority: bool,
-    /// After how long the other nodes of its cluster give it up.
+    /// Its `cluster-node-timeout`, after which the other nodes of its cluster consider it failed.
     pub(super) node_timeout: Known<Duration>,
     /// How many replicas its cluster would leave to its shard, when it moves replicas to a shard
-    /// without any; `None` if it never moves.
+    /// without any; `None` if this server is never moved.
     pub(super) migration_barrier: Known<Option<u64>>,
     pub(super) clock: Known<ClockOffset>,
-    /// Empty without TLS.
+    /// The TLS certificates of the connection; empty without TLS.
     pub(super) certificates: Vec<Certificate>,
     pub(super) fences: Known<Fences>,
     pub(super) config: Config,
     /// Whether it says that it was started without a configuration file, so that `CONFIG REWRITE`
     /// fails.
     pub(super) lacks_config_file: bool,
-    /// `None` unless it is known as a product whose scripts need not be atomic.
+    /// Whether its scripts are atomic; `None` unless it is known as a product whose scripts need
+    /// not be.
     pub(super) atomicity: Option<Atomicity>,
 }
 
@@ -141,7 +142,7 @@ pub(super) enum Config {
     Offered,
     /// This user may not run it.
     Denied,
-    /// Nobody can, as at most hosted services.
+    /// No user can run it, as at most hosted services.
     Missing,
 }
 
@@ -166,7 +167,7 @@ impl Product {
         }
     }
 
-    /// How it must be started.
+    /// How the server must be started for its scripts to be atomic, as a phrase for messages.
     pub(super) const fn atomic_options(self) -> &'static str {
         match self {
             Self::Dragonfly => "without disable-atomicity in --default_lua_flags",
@@ -178,7 +179,7 @@ impl Product {
 #[derive(Clone, Debug)]
 pub(super) struct Memory {
     pub(super) used: u64,
-    /// `None` without a limit.
+    /// The memory limit, `maxmemory`; `None` if there is none.
     pub(super) max: Option<u64>,
     pub(super) policy: String,
 }
@@ -188,11 +189,11 @@ pub(super) struct Memory {
 pub(super) enum Persistence {
     /// With the next snapshot, if ever.
     NoLog,
-    /// Later, by this `appendfsync`.
+    /// Some time after its reply, according to this value of `appendfsync`.
     Delayed(String),
     /// Before its reply, except while the server saves its data.
     ExceptWhileSaving,
-    /// Before its reply for now. A restart may undo that, since it has unsaved settings.
+    /// Before its reply, but a restart may change that, since the server's settings are not saved.
     AlwaysUntilRestart,
     /// Before its reply, but to a file that may not be complete yet.
     AlwaysAfterRewrite,
@@ -204,15 +205,15 @@ pub(super) enum Persistence {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ClockOffset {
     pub(super) ms: i64,
-    /// Half the round trip of the measurement.
+    /// The uncertainty of `ms`: half the round trip of the measurement.
     pub(super) error_ms: u64,
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct Certificate {
-    /// `server`, `client` or `authority`.
+    /// Whose certificate it is: `server`, `client` or `authority`.
     pub(super) owner: &'static str,
-    /// Zero once it has expired.
+    /// The time until the certificate expires; zero once it has.
     pub(super) time_left: Known<Duration>,
 }
 
@@ -223,7 +224,7 @@ pub(super) struct Fences {
     pub(super) bytes: u64,
 }
 
-/// One sentinel, of the address or known to those.
+/// A sentinel that the address lists, or that a listed sentinel knows.
 #[derive(Clone, Debug)]
 pub(super) struct SentinelFacts {
     pub(super) name: String,
@@ -248,7 +249,7 @@ pub(super) struct Monitoring {
     /// The run id, which is the same under each name of the primary.
     pub(super) primary_id: Option<String>,
     pub(super) down_after: Duration,
-    /// The sentinels that it knows, with itself.
+    /// The number of sentinels that it knows, including itself.
     pub(super) sentinels: u64,
     /// How many must agree that the primary is down.
     pub(super) quorum: u64,
@@ -262,7 +263,8 @@ impl Facts {
     pub(crate) fn add_trials(&mut self, trials: Trials) {
         match trials {
             Trials::OfNodes(reports) => {
-                // A server beyond these stays untried: its cluster showed its map only once.
+                // A server without a report stays untried. That happens if its cluster showed its
+                // slot map only once.
                 for (server, report) in self.servers.iter_mut().zip(reports) {
                     server.trial = Ok(report.into());
                 }
@@ -271,7 +273,8 @@ impl Facts {
                 for report in reports {
                     let is_tried = |it: &&mut ServerFacts| host_and_port(&it.name) == report.node;
                     let count = self.servers.len();
-                    // The only shard may go by the name in the address.
+                    // If there is only one shard, its report may have the name from the address
+                    // instead of its primary's.
                     if let Some(server) =
                         self.servers.iter_mut().find(|it| count == 1 || is_tried(it))
                     {
@@ -282,7 +285,8 @@ impl Facts {
         }
     }
 
-    /// What a monitor's user may not do says nothing about the users of locks.
+    /// Marks the trials that failed for lack of permission as untried. What a monitoring user may
+    /// not do says nothing about the users of locks.
     pub(crate) fn forget_denied_trials(&mut self) {
         for server in &mut self.servers {
             if server.trouble().is_some_and(|error| error.kind() == NodeErrorKind::NoPermission) {
@@ -298,7 +302,7 @@ impl Facts {
         counts.clone().min() != counts.max()
     }
 
-    /// Whether a replica may become the primary without anybody's order.
+    /// Whether a replica may be promoted to primary automatically.
     pub(super) const fn fails_over(&self) -> bool {
         matches!(self.setup, Setup::Cluster | Setup::Sentinel)
     }
@@ -338,7 +342,7 @@ impl ServerFacts {
         known.max(connected).max(self.replicas.len() as u64)
     }
 
-    /// Whether nothing shows a replica that could replace it.
+    /// Whether the server is known to have no replica that could replace it.
     pub(super) fn is_alone(&self) -> bool {
         let is_shown = self.known_replicas.is_ok() || self.connected_replicas().is_some();
         is_shown && self.replica_count() == 0
@@ -395,7 +399,7 @@ impl Readings {
 }
 
 impl Memory {
-    /// Without a limit, no policy evicts anything.
+    /// Whether the server may evict keys. Without a memory limit, no policy evicts anything.
     pub(super) fn evicts(&self) -> bool {
         self.max.is_some() && self.policy != "noeviction"
     }

@@ -63,7 +63,7 @@ pub enum Severity {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Figure {
-    /// Its name has the unit.
+    /// A number, whose unit is in the figure's name.
     Number(i64),
     /// One plain line, which may come from a server.
     Text(String),
@@ -99,7 +99,8 @@ impl Finding {
         Self { severity: Severity::Critical, ..Self::warning(id, meaning, remedy) }
     }
 
-    /// `question` is what stays open, such as "whether it evicts keys".
+    /// Creates the finding for a check that could not be made. `question` is what stays unknown,
+    /// such as "whether it evicts keys".
     pub(super) fn unknown(id: &'static str, question: &str, reason: &str, remedy: &str) -> Self {
         let meaning = format!("it is not known {question}, because {reason}");
         let unknown = Self { severity: Severity::Unknown, ..Self::warning(id, meaning, remedy) };

@@ -16,7 +16,7 @@ use crate::{
     runtime::task,
 };
 
-/// Collects everything but the trials.
+/// Collects all facts about a setup, except the trial acquisitions.
 pub(crate) async fn gather(access: NodeAccess, protocol: ProtocolKind) -> Facts {
     let mut each = task::all(access.nodes.into_iter().map(|node| of_node(node, protocol))).await;
     if protocol == ProtocolKind::Primary
@@ -122,7 +122,8 @@ async fn of_primary(
 fn of_silent_primary(error: NodeError) -> ServerFacts {
     let mut server = ServerFacts::named(error.node());
     server.readings = Some(Readings::hidden(&error.with_causes()));
-    // Counts unless a real trial reaches this server.
+    // Record the connection error as a failed trial. A real trial that reaches this server replaces
+    // it.
     server.trial = Ok(Trial { trouble: Some(error), level: None });
     server
 }

@@ -14,7 +14,7 @@ use crate::{
     runtime::task,
 };
 
-/// The listed sentinels, and then the others that those know.
+/// Questions the sentinels that the address lists, and then the further sentinels that those know.
 pub(super) async fn sentinels(backend: &Rc<dyn Backend>, master_name: &str) -> Vec<SentinelFacts> {
     let ask = async |opened: Result<PlainConnection, NodeError>| match opened {
         Ok(plain) => SentinelFacts {
@@ -32,8 +32,9 @@ pub(super) async fn sentinels(backend: &Rc<dyn Backend>, master_name: &str) -> V
     all
 }
 
-/// A listed sentinel may be known under another name, but it is no peer of itself. So only those
-/// count that all listed ones know.
+/// Returns the addresses of the sentinels that the client's address does not list. A listed
+/// sentinel may be known under another name, but it is not its own peer. So only the peers that all
+/// listed sentinels know count.
 fn unlisted(listed: &[SentinelFacts]) -> Vec<HostPort> {
     let views = listed.iter().filter_map(SentinelFacts::monitoring);
     let lists: Vec<_> = views.filter_map(|view| view.peers.as_ref().ok()).collect();
@@ -44,14 +45,15 @@ fn unlisted(listed: &[SentinelFacts]) -> Vec<HostPort> {
     addresses.filter(|peer| listed.iter().all(|it| it.name != peer.to_string())).collect()
 }
 
-/// The replicas of the sentinel that knows the most.
+/// Returns the addresses of the replicas, according to the sentinel that knows the most of them.
 pub(super) fn monitored_replicas(views: &[&Monitoring]) -> Vec<HostPort> {
     let lists = views.iter().filter_map(|view| view.replicas.as_ref().ok());
     let longest = lists.max_by_key(|list| list.len());
     longest.into_iter().flatten().map(|replica| replica.address.clone()).collect()
 }
 
-/// All `known` replicas of a shard. The map has the addresses that clients can use.
+/// Returns all `known` replicas of a shard. Where `mapped`, from `CLUSTER SLOTS`, has a replica
+/// too, its address is taken from there, since clients can use that one.
 pub(super) fn with_mapped_addresses(
     known: &[ClusterReplica],
     mapped: &[ClusterReplica],

@@ -110,7 +110,7 @@ impl Questions {
             migration_barrier: self.migration_barrier(info).await,
             atomicity: self.atomicity(info).await,
             lacks_config_file: info.lacks_config_file(),
-            // Known only after the questions above.
+            // This comes last, since the questions above reveal whether `CONFIG` is available.
             config: self.config,
         }
     }
@@ -153,7 +153,8 @@ impl Questions {
         Ok(Persistence::Always)
     }
 
-    /// A server does not show which settings it was started with, only whether any may have changed.
+    /// Whether settings may have been changed at run time without a `CONFIG REWRITE`. A server does
+    /// not show which settings it was started with, only whether any may have changed.
     /// `CONFIG RESETSTAT` erases that. Redis 6 counts no subcommands, and so shows nothing.
     async fn has_unsaved_settings(&mut self) -> bool {
         let stats = Info(self.ask(&["INFO", "commandstats"]).await.and_then(|reply| lines(&reply)));
@@ -161,7 +162,8 @@ impl Questions {
         may_have_changed && !stats.has_run("config|rewrite")
     }
 
-    /// `INFO` counts good replicas only while the setting is on, so few users need `CONFIG GET`.
+    /// Returns the setting `min-replicas-to-write`. `INFO` counts good replicas only while the
+    /// setting is on, so few users need `CONFIG GET`.
     async fn min_replicas(&mut self, info: &Info) -> Known<u64> {
         info.number("connected_slaves")?;
         if info.number("min_slaves_good_slaves").is_err() {
@@ -203,7 +205,8 @@ impl Questions {
         })
     }
 
-    /// `SCAN` returns keys in the order of their hashes, so its first pages are a fair sample.
+    /// Estimates the number and the memory of the server's fence keys from a sample. `SCAN` returns
+    /// keys in the order of their hashes, so its first pages are a fair sample.
     async fn fences(&mut self, info: &Info) -> Known<Fences> {
         let mut cursor = "0".to_owned();
         let mut sampled = 0_u64;
@@ -288,7 +291,8 @@ fn is_silence(error: &NodeError) -> bool {
 
 const REWRITE: [&str; 2] = ["aof_rewrite_in_progress", "aof_rewrite_scheduled"];
 
-/// A sample of 4 000 keys shows a share of a tenth to within about 5 % of it.
+/// The most pages of `SCAN` in a sample. If a tenth of all keys are fence keys, these 4 000 keys
+/// estimate their number to within about 5 %.
 const SAMPLE_PAGES: usize = 16;
 const PAGE_KEYS: &str = "250";
 

@@ -33,7 +33,7 @@ pub(super) fn shard(nodes: &str) -> Known<Shard> {
 /// A line of `CLUSTER NODES`.
 struct NodeLine<'a> {
     id: &'a str,
-    /// Such as `10.0.0.2:6379@16379,name`.
+    /// The node's address, such as `10.0.0.2:6379@16379,name`.
     endpoint: &'a str,
     flags: &'a str,
     /// The id of its primary, or `-`.
@@ -60,7 +60,8 @@ impl<'a> NodeLine<'a> {
         HostPort::new(host, port.parse().ok()?)
     }
 
-    /// Reads `[3300->-ID]` and `[3300-<-ID]`.
+    /// Returns the slots that are being migrated, from entries such as `[3300->-ID]` and
+    /// `[3300-<-ID]`.
     fn open_slots(&self) -> Vec<u16> {
         let slot = |word: &&str| word.strip_prefix('[')?.split('-').next()?.parse().ok();
         self.slots.iter().filter_map(slot).collect()
@@ -108,7 +109,8 @@ impl Info {
         parsed(&self.text(name)?)
     }
 
-    /// Other products also have a `redis_version`, for old clients.
+    /// Returns the product and its version, such as `Redis 7.0.15`. Other products are tried first,
+    /// since they also report a `redis_version`, for old clients.
     pub(super) fn version(&self) -> Known<String> {
         for product in ["Valkey", "Dragonfly", "Garnet", "Kvrocks"] {
             if let Ok(version) = self.text(&format!("{}_version", product.to_lowercase())) {
@@ -140,7 +142,8 @@ impl Info {
         lines.filter_map(address).collect()
     }
 
-    /// The field is then empty. A server that leaves it out may have a file.
+    /// Whether the server has no configuration file, which `INFO` shows by an empty `config_file`.
+    /// A server that leaves out the field may have a file.
     pub(super) fn lacks_config_file(&self) -> bool {
         self.0.as_ref().is_ok_and(|info| info.lines().any(|line| line == "config_file:"))
     }
@@ -185,7 +188,8 @@ pub(super) fn text(reply: &Answer) -> Known<String> {
     }
 }
 
-/// The lines of a string that are text. A path in `INFO` need not be.
+/// Returns a string reply without the lines that are not valid UTF-8, as a path in `INFO` may not
+/// be.
 pub(super) fn lines(reply: &Answer) -> Known<String> {
     let Answer::Bytes(bytes) = reply else { return Err(UNEXPECTED.into()) };
     let lines = bytes.split_inclusive(|byte| *byte == b'\n');

@@ -93,7 +93,7 @@ pub struct Member {
     pub clock_offset_ms: Option<i64>,
 }
 
-/// The sum of a [`Report`].
+/// The overall result of a [`Report`].
 ///
 /// ```
 /// # let client = tenure::blocking::Client::connect("memory://")?;
@@ -131,7 +131,8 @@ impl Report {
     }
 }
 
-/// A quorum needs a majority. Each primary of a cluster serves its own locks. Unknown is not "no".
+/// Whether any lock might be acquired. A quorum needs a majority, while each primary of a cluster
+/// serves its own locks. A server that could not be tried counts as granting locks.
 pub(super) fn may_grant_locks(setup: Setup, servers: &[Server]) -> bool {
     let count = servers.iter().filter(|server| server.grants_locks != Some(false)).count();
     if setup == Setup::Quorum { count > servers.len() / 2 } else { count > 0 }

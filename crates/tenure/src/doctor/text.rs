@@ -43,7 +43,7 @@ impl fmt::Display for Report {
     }
 }
 
-/// Which locks can be acquired, if not none.
+/// Says which locks can be acquired, for a report whose verdict is not `Unavailable`.
 fn availability(report: &Report) -> String {
     let count = |grants| report.servers.iter().filter(|it| it.grants_locks == grants).count();
     let all = report.servers.len();
@@ -80,7 +80,7 @@ fn described(server: &Server) -> String {
     format!("{} ({})", server.name, details.join(", "))
 }
 
-/// Servers that are set up alike share one entry.
+/// Writes the findings. Servers with the same finding share one entry.
 fn write_findings(f: &mut fmt::Formatter<'_>, findings: &[Finding]) -> fmt::Result {
     let mut entries: Vec<(&Finding, Vec<&str>)> = Vec::new();
     for finding in findings {

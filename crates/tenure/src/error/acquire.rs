@@ -101,8 +101,8 @@ pub enum AcquireError {
     /// No key of this call remains.
     #[error("acquiring: {0}")]
     Lost(Loss),
-    /// The last run of the job used another calendar, and its period has not ended. The job did not
-    /// begin, and no key of this call remains.
+    /// The last run of the job used another cron schedule, and its period has not ended. The job
+    /// did not begin, and no key of this call remains.
     #[error(
         "acquiring {}: this call schedules the job as {ours}, but {} last ran it as {theirs}, and \
          that period lasts for another {}s; give all hosts the same schedule, or name the old one \
@@ -115,13 +115,14 @@ pub enum AcquireError {
     OtherCalendar {
         /// The lock's key.
         key: LockKey,
-        /// The calendar of this call, for people.
+        /// The schedule of this call, as text for people.
         ours: String,
-        /// The calendar of the last run, for people.
+        /// The schedule of the last run, as text for people.
         theirs: String,
-        /// Who ran it.
+        /// The client that made the last run.
         holder: HolderLabel,
-        /// How long until its period ends. After that, a call with any calendar runs the job.
+        /// How long until the last run's period ends. After that, a call with any schedule runs the
+        /// job.
         ends_in: Duration,
     },
 }
@@ -156,7 +157,7 @@ pub struct NoQuorum {
     step: FailedStep,
 }
 
-/// What could not be done.
+/// The step of an acquisition that failed. It decides the error's text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FailedStep {
     /// An attempt that has set no key.
@@ -176,7 +177,7 @@ impl NoQuorum {
         Self { key: None, granted, needed, failed, step: FailedStep::Attempt }
     }
 
-    /// The same failure for another caller.
+    /// Copies the error, to report it to another caller too.
     pub(crate) fn duplicate(&self) -> Self {
         Self { key: self.key.clone(), failed: self.failed.clone(), ..*self }
     }
@@ -213,7 +214,8 @@ impl NoQuorum {
 }
 
 impl AcquireError {
-    /// Adds the lock's key, and reports bad input as such.
+    /// Adds the lock's key to a `NoQuorum` error, or turns it into a `Config` error if a server has
+    /// shown that the key or the address is invalid.
     pub(crate) fn of_lock(mut self, key: &LockKey) -> Self {
         if let Self::NoQuorum(none) = &mut self {
             if let Some(error) = ConfigError::shown_by(&none.failed, key) {
@@ -225,7 +227,8 @@ impl AcquireError {
     }
 }
 
-/// What to try, depending on whether the holder's key has a TTL.
+/// Returns the advice that ends the message of `TimedOut`. It depends on whether this client is the
+/// holder, and on whether the key has a TTL.
 const fn end(ttl_left: TtlLeft, is_own: bool) -> &'static str {
     match ttl_left {
         // The holder is usually another task, or an earlier batch of orders.

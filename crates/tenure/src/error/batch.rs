@@ -6,7 +6,7 @@ use super::{AcquireError, ConfigError, WorkError};
 
 /// Why [`Batcher::submit`](crate::Batcher::submit) has no result for an order.
 ///
-/// The callers of a batch share its cause, which none of them can change.
+/// All callers of a failed batch share one read-only cause.
 ///
 /// ```
 /// use tenure::error::{BatchError, ErrorKind};

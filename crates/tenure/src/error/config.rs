@@ -56,7 +56,7 @@ impl ConfigError {
         Self::Setting { setting, value: value.to_string(), bound }
     }
 
-    /// The fault of the key or the address, if one of the servers has shown one.
+    /// Returns the error for an invalid key or address, if one of these server errors reveals one.
     pub(crate) fn shown_by<'a>(
         errors: impl IntoIterator<Item = &'a NodeError>,
         key: &LockKey,
@@ -72,7 +72,7 @@ impl ConfigError {
         })
     }
 
-    /// The error if no token can be drawn.
+    /// Creates the error for when the system gives no random numbers for a lock token.
     pub(crate) fn no_randomness(error: &dyn std::fmt::Display) -> Self {
         let reason = format!(
             "the system gives no random numbers for a token: {error}; permit getrandom(2), or \

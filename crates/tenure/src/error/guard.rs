@@ -60,7 +60,8 @@ pub enum GuardError {
 }
 
 impl GuardError {
-    /// Keeps the client's own error, if this error passes it on.
+    /// Attaches the error of the server, Redis client or SQL driver as the cause of an
+    /// `Unavailable` error. Other variants stay unchanged.
     pub(crate) fn caused_by(mut self, error: BoxError) -> Self {
         if let Self::Unavailable { cause, .. } = &mut self {
             *cause = Some(error);

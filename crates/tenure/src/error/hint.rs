@@ -85,7 +85,7 @@ impl NodeError {
             | Kind::RecordUnusable => "that key may be data: find out what wrote it, and move it",
             Kind::NumberAhead => "check the server's clock, and the lock's fence key there",
             Kind::UnfitStore => "to use another file: file:///path",
-            // Its cause has the address to write.
+            // No hint is needed, since the error's cause says which address to use.
             Kind::WrongAddress => return None,
             Kind::Refused => return None,
         })

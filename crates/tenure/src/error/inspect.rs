@@ -48,7 +48,8 @@ pub enum InspectError {
 }
 
 impl InspectError {
-    /// The error if too few servers answered, which may show that the input is bad.
+    /// Creates the error for a call that too few servers answered: `Config` if their errors reveal
+    /// an invalid key or address, else `Unanswered`.
     pub(crate) fn of_nodes(errors: NodeErrors, key: &LockKey) -> Self {
         match ConfigError::shown_by(errors.iter(), key) {
             Some(error) => Self::Config { key: Some(key.clone()), error },

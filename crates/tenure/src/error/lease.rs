@@ -24,7 +24,7 @@ pub struct Loss {
     pub reason: LossReason,
     /// The errors of the last renewal, if the lease expired because renewals failed.
     pub failure: Option<Box<RenewalFailure>>,
-    /// Whether a guarded call reports this loss instead of writing.
+    /// Whether a guarded call was refused because of this loss, and so wrote nothing.
     is_refusal: bool,
     /// The lease's setting `max_hold`, which the message shows with its unit.
     max_hold: Option<Duration>,
@@ -48,7 +48,7 @@ impl Loss {
         self.is_refusal
     }
 
-    /// What to try.
+    /// Returns the advice that ends the error's message.
     fn hint(&self) -> &'static str {
         match self.reason {
             LossReason::Superseded => {

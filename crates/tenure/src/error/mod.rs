@@ -93,12 +93,12 @@ fn named(key: Option<&LockKey>) -> String {
     key.map_or_else(|| "a lock".to_owned(), |key| Shown::quoted(key.as_bytes()).to_string())
 }
 
-/// A server's sentence as a clause, so that a message can go on after it.
+/// Removes the full stop from a server's error text, so that a message can go on after it.
 pub(crate) fn without_full_stop(error_text: &str) -> &str {
     error_text.trim_end_matches('.')
 }
 
-/// The operation with the errors of the servers, in one line.
+/// Formats the operation, the lock, the servers' errors and a hint as one line.
 fn described(doing: &str, errors: &NodeErrors) -> String {
     let hint = hint(errors.iter());
     format!("{doing} {}: {}{hint}", named(errors.key()), errors.in_one_line())
@@ -110,8 +110,9 @@ fn unconfirmed(doing: &str, errors: &NodeErrors) -> String {
     format!("{doing} {} was not confirmed: {}{hint}", named(errors.key()), errors.in_one_line())
 }
 
-/// What to try, for one of the errors: waiting does not help as long as another one needs a change.
-/// A time-out comes last, since the other failures may have ended the request early.
+/// Returns the advice for the most important of the errors, after a semicolon; empty if there is
+/// none. Errors that need a change come first, since waiting does not help while they last. A
+/// timeout comes last, since the other failures may have ended the request early.
 fn hint<'a>(errors: impl IntoIterator<Item = &'a NodeError>) -> String {
     let hints = errors.into_iter().filter_map(|error| Some((error, error.hint()?)));
     let first = hints
@@ -119,6 +120,6 @@ fn hint<'a>(errors: impl IntoIterator<Item = &'a NodeError>) -> String {
     first.map_or_else(String::new, |(_, hint)| format!("; {hint}"))
 }
 
-/// Why the engine does nothing any longer, and what to try.
+/// The text of every `EngineStopped` error: the possible reasons, and what to try.
 const STOPPED: &str = "the client was closed, its engine failed, or this is a forked child; create \
                        a new client";

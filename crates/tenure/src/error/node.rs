@@ -26,9 +26,9 @@ pub struct NodeError {
     remedy: Remedy,
     is_store: bool,
     eligible_in: Option<Duration>,
-    /// Replaces the words of the kind.
+    /// A description of the failure that replaces the default one of `kind`.
     what: Option<&'static str>,
-    /// Replaces the advice of the kind.
+    /// A hint that replaces the default one of `kind`.
     pub(super) advice: Option<&'static str>,
     source: Option<Arc<dyn Error + Send + Sync>>,
 }
@@ -64,7 +64,7 @@ impl NodeError {
         Self::new(node, kind).with_source(format!("{fault}: {}", Shown::quoted(&key)))
     }
 
-    /// Creates the error for a cluster whose map has a gap.
+    /// Creates the error for a cluster in which some slots have no primary.
     pub(crate) fn of_unserved_slots(cluster: &Arc<str>) -> Self {
         Self::new(cluster, NodeErrorKind::Down).with_source("some slots have no primary")
     }
@@ -81,17 +81,19 @@ impl NodeError {
         self
     }
 
-    /// Replaces the advice of the kind, and perhaps its words, where they would be misleading.
+    /// Replaces the default hint, and the default description if `what` is given, where they would
+    /// be misleading.
     pub(crate) fn reworded(self, what: Option<&'static str>, advice: &'static str) -> Self {
         Self { what, advice: Some(advice), ..self }
     }
 
-    /// Replaces the words of the kind.
+    /// Replaces the default description of the failure.
     pub(crate) fn described_as(self, what: &'static str) -> Self {
         Self { what: Some(what), ..self }
     }
 
-    /// Marks that the refusal of a script may concern only some of its locks.
+    /// Turns the refusal of a script for several locks into `WrongNode`, since the refusal may
+    /// concern only some of the locks. The sender then asks for each lock alone.
     pub(crate) fn of_batch(self) -> Self {
         Self { kind: NodeErrorKind::WrongNode, ..self }
     }
@@ -144,7 +146,7 @@ impl NodeError {
         self.remedy.needs_somebody()
     }
 
-    /// The error with all its causes.
+    /// Formats the error and all its causes as one line.
     pub(crate) fn with_causes(&self) -> String {
         let mut text = self.to_string();
         let mut cause = self.source();
@@ -190,7 +192,8 @@ impl NodeError {
     }
 }
 
-/// Enough for a sentence with the longest path, which has 4 096 bytes.
+/// The most characters of an error's cause that are shown. It is enough for a sentence with the
+/// longest path, which has 4 096 bytes.
 const MAX_BEHIND: usize = 4_500;
 
 impl fmt::Display for NodeError {

@@ -20,7 +20,7 @@ use super::NodeError;
 pub struct NodeErrors {
     /// The lock's key; set when the errors leave the engine.
     key: Option<LockKey>,
-    /// Boxed, since many results have room for these errors.
+    /// The first error. It is boxed, so that the many `Result`s with this error type stay small.
     first: Box<NodeError>,
     others: Vec<NodeError>,
 }
@@ -60,8 +60,8 @@ impl NodeErrors {
     }
 }
 
-/// These errors with their causes. The long explanation of a closed server is not repeated for the
-/// next ones, as it would be at the first use of a quorum.
+/// Formats the errors with their causes as one line. The long explanation of a closed server is not
+/// repeated for the next ones, as it would be at the first use of a quorum.
 pub(super) fn in_one_line<'a>(errors: impl IntoIterator<Item = &'a NodeError>) -> String {
     let mut parts = Vec::new();
     let mut explained = None;

@@ -6,10 +6,11 @@ use super::NodeErrorKind;
 /// connections, retries and messages all follow that.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Remedy {
-    /// Nothing: the server did not accept how the connection began, and the next one begins in
-    /// another way.
+    /// Nothing must change: the server did not accept how the connection was set up, and the next
+    /// connection is set up in another way.
     AskAgain,
-    /// Nothing: the connection had died while it was idle, and a new one is likely to work.
+    /// Nothing must change: the connection had died while it was idle, and a new one is likely to
+    /// work.
     Repeat,
     /// Time must pass.
     Wait,
@@ -84,8 +85,8 @@ impl Remedy {
         !matches!(self, Self::AskAgain | Self::Repeat | Self::Wait | Self::Reconnect)
     }
 
-    /// Whether the connection that got this error is of no further use. A login may have ended
-    /// there, and work on the next one.
+    /// Whether the connection that got this error must be replaced. That includes login errors,
+    /// since the login may have expired on this connection, and work on the next one.
     pub(crate) const fn ends_connection(self) -> bool {
         matches!(self, Self::Reconnect | Self::NewCredentials | Self::CorrectLogin)
     }

@@ -62,7 +62,8 @@ impl WorkError {
         }
     }
 
-    /// The error for work that has failed. A refusal is a loss, which handlers of a loss must see.
+    /// Wraps the error that the work returned. A `GuardError::Refused` becomes a lost lease, so
+    /// that code which handles losses sees it.
     pub(crate) fn of_work(error: BoxError) -> Self {
         match error.downcast_ref() {
             Some(GuardError::Refused(loss)) => {

@@ -25,14 +25,15 @@ pub(super) struct GuardedCall {
     pub(super) lock: LockKey,
     pub(super) keys: Vec<Vec<u8>>,
     pub(super) arguments: Vec<Vec<u8>>,
-    /// `None` for a read.
+    /// The receipt that keeps a resent commit from running twice; `None` for a read.
     pub(super) receipt: Option<CommitReceipt>,
     /// When to stop waiting for the end of a slot's migration.
     migration_end: OnceLock<Timestamp>,
 }
 
 impl GuardedCall {
-    /// A command is its words: its name, its key, and its other arguments.
+    /// Prepares a guarded read. Each command is a list of its name, its key, and its other
+    /// arguments.
     pub(super) async fn read(
         leases: Leases,
         commands: Vec<Vec<Vec<u8>>>,
@@ -94,7 +95,7 @@ impl GuardedCall {
         Ok(Self { leases, lock, keys, arguments, receipt, migration_end: OnceLock::new() })
     }
 
-    /// The request for the engine's own connections.
+    /// Encodes the call as a request for the engine's own connections. Fails if it is too large.
     pub(super) fn encode(&self) -> Result<DataRequest, GuardError> {
         DataRequest::new(&self.keys, &self.arguments).map_err(|size| {
             let reason = format!(
@@ -118,7 +119,8 @@ impl GuardedCall {
     ) -> Result<(), GuardError> {
         let Some(receipt) = &self.receipt else { return Ok(()) };
         receipt.check_age()?;
-        // Also after a failed command, whose error says that the earlier ones were applied.
+        // Wait for the replicas even after a failed command, whose error says that the earlier
+        // commands were applied.
         if !is_replicated {
             receipt.await_replicas().await.map_err(|why| self.unknown(&why))?;
         }
@@ -137,11 +139,13 @@ impl GuardedCall {
         Err(failure.unwrap_or_else(|| self.unknown(&format!("unexpected reply: {reply}"))))
     }
 
-    /// The meaning of an error that concerns the call or its grant, and not the server's state.
+    /// Converts a server's error text into a `GuardError`, if it concerns the call or its grant.
+    /// Returns `None` for other errors, such as those about the server's state.
     pub(super) async fn rejection(&self, error: &str) -> Option<GuardError> {
         let error = without_full_stop(error);
         let (code, error_text) = code_and_error_text(error);
-        // The list of commands is longer than other messages.
+        // Double the length limit, since the error that lists all allowed commands is longer than
+        // other messages.
         let error_text = Shown::new(error_text).at_most(2 * Shown::MAX);
         Some(match code {
             "NOTHELD" => self.explain_missing_grant(true).await,
@@ -175,7 +179,8 @@ impl GuardedCall {
     pub(super) fn unknown(&self, error: &str) -> GuardError {
         let error = Shown::new(without_full_stop(error)).at_most(2 * Shown::MAX);
         let reason = match self.receipt {
-            // Under this lease, the commit could still arrive after a read.
+            // The advice is to release first, since under this lease the commit could still arrive
+            // after a read.
             Some(_) => format!(
                 "the commit may have been applied: {error}; to find out, release the lock, acquire \
                  it again, and read"
@@ -185,8 +190,9 @@ impl GuardedCall {
         unavailable(&self.lock, reason)
     }
 
-    /// Either a lease has ended, or the call went to the wrong server. The lock's own server
-    /// knows which.
+    /// Returns the error for a server that does not have the grant. Either a lease has ended, or
+    /// the call went to the wrong server; the lock's own server is asked which. `knows_lock` says
+    /// whether the data's server has any trace of the lock.
     async fn explain_missing_grant(&self, knows_lock: bool) -> GuardError {
         let mut are_all_held = true;
         for lease in self.leases.all() {
@@ -219,13 +225,14 @@ impl GuardedCall {
     }
 }
 
-/// Whether the lock's server still has this grant; `None` without an answer.
+/// Asks the lock's server whether the lease is lost. Returns `Some(Some(reason))` if it is,
+/// `Some(None)` if the server still has the grant, and `None` without an answer.
 ///
 /// It only inspects the lock. A renewal would report the loss before this call returns, and
 /// [`Lock::run`](crate::Lock::run) would then drop the work instead of passing on the refusal.
 async fn loss_at_server(lease: &Lease) -> Option<Option<LossReason>> {
     let inspect = ops::Inspect { key: lease.key().clone(), allow_stale: false };
-    // Only a quorum uses it.
+    // Any value will do for `max_ttl`, since only a quorum uses it.
     let max_ttl = Ttl::new(CommitReceipt::TTL).ok()?;
     let asked = lease.engine().ask(|reply| Command::Inspect { inspect, max_ttl, reply });
     let inspection = asked.await?.ok()?;
@@ -243,7 +250,7 @@ pub(super) fn code_and_error_text(error: &str) -> (&str, &str) {
     error.split_once(' ').unwrap_or((error, ""))
 }
 
-/// Garnet puts this prefix before the error of a script.
+/// Strips the prefix `ERR `, which Garnet puts before the error of a script.
 pub(super) fn without_prefix(error: &str) -> &str {
     error.strip_prefix("ERR ").unwrap_or(error)
 }
@@ -257,13 +264,16 @@ pub(super) fn word(value: impl ToString) -> Vec<u8> {
     value.to_string().into_bytes()
 }
 
-/// The server does nothing else during a call, not even the renewal of its lease.
+/// The most commands in one read or commit. The server does nothing else during a call, not even
+/// the renewal of its lease.
 const MAX_COMMANDS: usize = 10_000;
 
-/// A Redis client may need seconds to reconnect, however short the TTL is.
+/// The shortest time limit of a call: a Redis client may need seconds to reconnect, however short
+/// the TTL is.
 const MIN_TIME_LIMIT: Duration = Duration::from_secs(5);
 
-/// As long as the lock's own requests wait for a migration. Most take milliseconds.
+/// How long a call is retried while its slot migrates: as long as the lock's own requests. Most
+/// migrations take milliseconds.
 const MIGRATION_TIMEOUT: Duration = Duration::from_secs(2);
 
 const SCRIPTS: &str = "read and commit need a server that runs their Lua script; at Alibaba Cloud, \

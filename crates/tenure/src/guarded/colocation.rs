@@ -43,7 +43,8 @@ pub(super) async fn check_colocation(leases: &Leases, data: &[Vec<u8>]) -> Resul
             }
         }
     }
-    // The question takes time, and a lease without an engine is lost.
+    // Check the leases again: asking the server takes time, and a lease whose engine has gone is
+    // lost.
     leases.check().map(drop)
 }
 

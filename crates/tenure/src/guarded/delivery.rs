@@ -17,11 +17,12 @@ use crate::{
     platform::random,
 };
 
-/// The attempts of one call.
+/// The state of one guarded call while it is sent and retried.
 pub(super) struct Delivery<'a> {
     call: &'a GuardedCall,
     attempt: DataAttempt,
-    /// An attempt of a commit is under way, or has ended without an answer.
+    /// Whether a commit may have been applied: an attempt is under way, has run, or has ended
+    /// without an answer.
     may_have_written: bool,
     is_replicated: bool,
     has_missed_grant: bool,
@@ -35,7 +36,8 @@ impl<'a> Delivery<'a> {
             lock: call.lock.clone(),
             request: call.encode()?,
             silence_limit: FIRST_SILENCE_LIMIT,
-            // The other half of the receipt's time is for the way to the server.
+            // Send within half of the receipt's TTL. The other half is left for the request to
+            // reach the server.
             send_by: now + call.time_limit().min(CommitReceipt::TTL / 2),
             deadline: now + call.time_limit(),
             needs_new_connection: false,
@@ -51,7 +53,8 @@ impl<'a> Delivery<'a> {
         })
     }
 
-    /// Whether a server has applied the commit, or still may. Also true of a dropped [`Self::run`].
+    /// Whether a server has applied the commit, or still may. It stays accurate if the future of
+    /// [`Self::run`] is dropped.
     pub(super) const fn may_have_written(&self) -> bool {
         self.may_have_written
     }
@@ -92,12 +95,13 @@ impl<'a> Delivery<'a> {
                 return Err(self.failure(error));
             }
             if error.kind() == NodeErrorKind::TimedOut && error.may_be_applied() {
-                // The server may only be slow.
+                // The server may only be slow, so wait twice as long for the next answer.
                 self.attempt.silence_limit =
                     (2 * self.attempt.silence_limit).min(CommitReceipt::TTL);
             }
             engine.ask(|reply| Command::Sleep { until, reply }).await;
-            // Otherwise the receipt can still show a success, even after the lease has ended.
+            // Stop if the lease has ended, unless an attempt may have written: a retry can then
+            // still find the receipt, and report the success.
             if !self.may_have_written {
                 self.call.leases.check()?;
             }
@@ -108,7 +112,8 @@ impl<'a> Delivery<'a> {
     async fn send(&mut self, engine: &Engine) -> Option<Result<DataReply, NodeError>> {
         let before = self.may_have_written;
         if before {
-            // A copy that finds its receipt writes nothing, so `WAIT` would succeed without a replica.
+            // Do not ask for replicas: a resent commit that finds its receipt writes nothing, so
+            // `WAIT` would succeed without a replica.
             self.attempt.replicas = 0;
         }
         self.may_have_written = self.call.is_commit();
@@ -125,7 +130,8 @@ impl<'a> Delivery<'a> {
         Some(answer)
     }
 
-    /// Succeeds if another attempt is due: an old connection may lead to a former primary.
+    /// Handles a server's rejection of the call. Returns `Ok` to retry once on a new connection if
+    /// the server lacks the grant, since an old connection may lead to a former primary.
     async fn judge_rejection(&mut self, error_text: &str) -> Result<(), GuardError> {
         let lacks_grant = matches!(code_and_error_text(error_text).0, "NOTHELD" | "NOLOCK");
         let error = if self.may_have_written {
@@ -143,13 +149,15 @@ impl<'a> Delivery<'a> {
         Ok(())
     }
 
-    /// A holder should not keep its lock while it waits for an operator.
+    /// Whether the error is likely to pass soon, so that the call should be retried. A holder
+    /// should not keep its lock while it waits for an operator.
     fn may_pass(&self, error: &NodeError) -> bool {
         use NodeErrorKind as Kind;
         match error.kind() {
             Kind::OutOfMemory | Kind::CannotSave | Kind::NoReplicas => false,
             Kind::Migrating | Kind::WrongNode => self.call.may_await_migration(),
-            // Others may have a connection, and wait for this caller's lock.
+            // Retry only briefly: the clients that occupy the connections may be waiting for this
+            // caller's lock.
             Kind::TooManyClients if !self.may_have_written => {
                 clock::now() < self.began + CLIENT_LIMIT_TIMEOUT
             }
@@ -196,12 +204,15 @@ impl<'a> Delivery<'a> {
     }
 }
 
-/// Leaves time for two more attempts within the shortest limit of a call.
+/// How long the first attempt waits on a silent connection. It leaves time for two more attempts
+/// within the shortest time limit of a call.
 const FIRST_SILENCE_LIMIT: Duration = Duration::from_secs(1);
 
-/// Outlasts a burst of short connections.
+/// How long a call is retried while the server is at its client limit. It outlasts a burst of short
+/// connections.
 const CLIENT_LIMIT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The pauses of a link, so that data returns together with the locks.
+/// The shortest pause between retries. The pauses equal those of the lock's own connection, so that
+/// after an outage the data is reachable as soon as the locks are.
 const MIN_PAUSE: Duration = Duration::from_millis(5);
 const MAX_PAUSE: Duration = Duration::from_millis(250);

@@ -145,11 +145,11 @@ impl Lease {
     ///
     /// # Errors
     ///
-    /// As there.
+    /// The same as for `fence`.
     ///
     /// # Cancel safety
     ///
-    /// As there.
+    /// The same as for `fence`.
     ///
     /// # Examples
     ///
@@ -194,11 +194,11 @@ impl Leases {
     ///
     /// # Errors
     ///
-    /// As there.
+    /// The same as for `Lease::read`.
     ///
     /// # Cancel safety
     ///
-    /// As there.
+    /// The same as for `Lease::read`.
     #[cfg(feature = "redis-1-tokio")]
     pub async fn read<T: FromRedisValue>(
         &self,
@@ -212,11 +212,11 @@ impl Leases {
     ///
     /// # Errors
     ///
-    /// As there.
+    /// The same as for `Lease::commit`.
     ///
     /// # Cancel safety
     ///
-    /// As there.
+    /// The same as for `Lease::commit`.
     #[cfg(feature = "redis-1-tokio")]
     pub async fn commit(
         &self,
@@ -230,11 +230,11 @@ impl Leases {
     ///
     /// # Errors
     ///
-    /// As there.
+    /// The same as for `Lease::fence`.
     ///
     /// # Cancel safety
     ///
-    /// As there.
+    /// The same as for `Lease::fence`.
     pub async fn fence<E: Into<BoxError>>(
         &self,
         dialect: Dialect,
@@ -251,11 +251,11 @@ impl Leases {
     ///
     /// # Errors
     ///
-    /// As there.
+    /// The same as for `Lease::fence_with`.
     ///
     /// # Cancel safety
     ///
-    /// As there.
+    /// The same as for `Lease::fence_with`.
     pub async fn fence_with<T: ?Sized, E: Into<BoxError>>(
         &self,
         dialect: Dialect,
@@ -285,11 +285,11 @@ macro_rules! async_methods {
             ///
             /// # Errors
             ///
-            /// As there.
+            /// The same as for `Lease::read`.
             ///
             /// # Cancel safety
             ///
-            /// As there.
+            /// The same as for `Lease::read`.
             #[cfg(feature = "redis-1-tokio")]
             pub async fn read<T: FromRedisValue>(
                 &self,
@@ -304,11 +304,11 @@ macro_rules! async_methods {
             ///
             /// # Errors
             ///
-            /// As there.
+            /// The same as for `Lease::commit`.
             ///
             /// # Cancel safety
             ///
-            /// As there.
+            /// The same as for `Lease::commit`.
             #[cfg(feature = "redis-1-tokio")]
             pub async fn commit(
                 &self,
@@ -323,11 +323,11 @@ macro_rules! async_methods {
             ///
             /// # Errors
             ///
-            /// As there.
+            /// The same as for `Lease::fence`.
             ///
             /// # Cancel safety
             ///
-            /// As there.
+            /// The same as for `Lease::fence`.
             pub async fn fence<E: Into<BoxError>>(
                 &self,
                 dialect: Dialect,
@@ -337,15 +337,15 @@ macro_rules! async_methods {
                 Leases::new(&$leases).fence(dialect, run).await
             }
 
-            /// The same in a spawned task. See [`Lease::fence_with`].
+            /// Like `fence`, but usable in a spawned task. See [`Lease::fence_with`].
             ///
             /// # Errors
             ///
-            /// As there.
+            /// The same as for `Lease::fence_with`.
             ///
             /// # Cancel safety
             ///
-            /// As there.
+            /// The same as for `Lease::fence_with`.
             pub async fn fence_with<T: ?Sized, E: Into<BoxError>>(
                 &self,
                 dialect: Dialect,
@@ -377,7 +377,7 @@ macro_rules! blocking_methods {
             ///
             /// # Errors
             ///
-            /// As there.
+            /// The same as for `Lease::read`.
             #[cfg(feature = "redis-1")]
             pub fn $read<T: FromRedisValue>(
                 &self,
@@ -393,7 +393,7 @@ macro_rules! blocking_methods {
             ///
             /// # Errors
             ///
-            /// As there.
+            /// The same as for `Lease::commit`.
             #[cfg(feature = "redis-1")]
             pub fn $commit(
                 &self,
@@ -414,7 +414,7 @@ macro_rules! blocking_methods {
             ///
             /// # Errors
             ///
-            /// As there.
+            /// The same as for `Lease::fence`.
             pub fn $fence<E: Into<BoxError>>(
                 &self,
                 dialect: Dialect,
@@ -438,7 +438,8 @@ blocking_methods!(blocking::PeriodRun, |run| [run.lease()]);
 blocking_methods!(blocking::ReentrantGuard, |guard| [guard.lease()]);
 blocking_methods!(blocking::LockSetGuard, |set| set.leases());
 blocking_methods!(blocking::ReentrantSetGuard, |set| set.leases());
-// Blocking work gets the same leases as async work.
+// Blocking work gets the same lease types as async work, so their blocking methods need other
+// names.
 blocking_methods!(
     Lease,
     |lease| slice::from_ref(lease),

@@ -33,7 +33,7 @@ impl Leases {
         Self(leases)
     }
 
-    /// In the order of their keys.
+    /// Returns the leases, sorted by key.
     pub(super) fn all(&self) -> &[Lease] {
         &self.0
     }
@@ -53,7 +53,7 @@ impl Leases {
     }
 }
 
-/// Stands for the secret lock token in requests and tables.
+/// Returns the SHA-1 of the lease's lock token, which replaces that secret in requests and tables.
 pub(super) fn digest(lease: &Lease) -> String {
     sha1_smol::Sha1::from(lease.token().as_bytes()).digest().to_string()
 }

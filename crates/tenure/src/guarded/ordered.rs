@@ -12,7 +12,8 @@ use super::{
 };
 use crate::error::GuardError;
 
-/// [`Data::read`](crate::data::Data::read) for a command that is given as its words.
+/// [`Data::read`](crate::data::Data::read) for a command that is given as a list of its name, its
+/// key and its other arguments.
 ///
 /// # Errors
 ///
@@ -25,8 +26,8 @@ pub async fn read_data(leases: &Leases, command: Vec<Vec<u8>>) -> Result<Reply, 
     read(leases, vec![command]).await
 }
 
-/// [`Data::read_all`](crate::data::Data::read_all) for commands that are given as their words. The
-/// reply is a list with a value for each command.
+/// [`Data::read_all`](crate::data::Data::read_all) for commands that are each given as a list of
+/// name, key and other arguments. The reply is a list with a value for each command.
 ///
 /// # Errors
 ///
@@ -57,7 +58,8 @@ async fn read(leases: &Leases, commands: Vec<Vec<Vec<u8>>>) -> Result<Reply, Gua
     Ok(reply)
 }
 
-/// [`Data::commit`](crate::data::Data::commit) for commands that are given as their words.
+/// [`Data::commit`](crate::data::Data::commit) for commands that are each given as a list of name,
+/// key and other arguments.
 ///
 /// # Errors
 ///
@@ -68,17 +70,20 @@ async fn read(leases: &Leases, commands: Vec<Vec<Vec<u8>>>) -> Result<Reply, Gua
 /// A commit that was sent may still be applied, and all further calls fail.
 pub async fn commit_data(leases: &Leases, commands: Vec<Vec<Vec<u8>>>) -> Result<(), GuardError> {
     check_no_doubt(leases)?;
-    // In a forked child, nobody would end the turn of a commit of the parent.
+    // Check before taking the commit mutexes: in a forked child, nobody would unlock one that a
+    // commit of the parent held.
     leases.check()?;
-    // All sets have their leases in the order of the keys, so no two commits wait for each other.
+    // Take each lease's commit mutex. All sets have their leases in the order of the keys, so two
+    // commits cannot deadlock.
     let mut turns = Vec::new();
     for lease in leases.all() {
-        // Exempt from tokio's budget, as in `Engine::ask`.
+        // Exempt from tokio's cooperative scheduling budget, as in `Engine::ask`.
         turns.push(tokio::task::unconstrained(lease.cell().commits().turn.lock()).await);
     }
     check_no_doubt(leases)?;
     let call = GuardedCall::commit(leases.clone(), commands).await?;
-    // Declared after the turns, so that a doubt is recorded before the next commit begins.
+    // Declared after `turns`, so that it is dropped first: an unknown outcome is recorded before
+    // the next commit begins.
     let mut running = RunningCommit { leases, delivery: Delivery::new(&call)?, is_known: false };
     let result = match running.delivery.run().await? {
         Answer::Bytes(reply) => call.committed(&reply, running.delivery.is_replicated()).await,
@@ -88,7 +93,8 @@ pub async fn commit_data(leases: &Leases, commands: Vec<Vec<Vec<u8>>>) -> Result
     result
 }
 
-/// Precedes all other checks, whose errors would invite a repeat of work that may be stored.
+/// Fails if an earlier commit under one of the leases has an unknown outcome. Call it before all
+/// other checks, whose errors would invite a repeat of work that may be stored.
 fn check_no_doubt(leases: &Leases) -> Result<(), GuardError> {
     const REASON: &str =
         "an earlier commit may have been applied; release the lock, acquire it again, and read";
@@ -98,7 +104,8 @@ fn check_no_doubt(leases: &Leases) -> Result<(), GuardError> {
     }
 }
 
-/// Records an unknown outcome, also if the commit's future is dropped.
+/// A drop guard that marks the leases if their commit has an unknown outcome, also when the
+/// commit's future is dropped.
 struct RunningCommit<'a> {
     leases: &'a Leases,
     delivery: Delivery<'a>,

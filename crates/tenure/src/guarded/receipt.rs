@@ -1,4 +1,5 @@
-//! The receipt of a commit, which shows a repeated request, and the lock's client, that it has run.
+//! The receipt of a commit: a key by which a resent request, and the lock's client, can tell that
+//! the commit has run.
 
 use std::{error::Error as _, sync::Arc, time::Duration};
 
@@ -11,17 +12,18 @@ use crate::{clock, engine::ops, error::GuardError, guard::Lease, platform::rando
 pub(super) struct CommitReceipt {
     lock: LockKey,
     id: u64,
-    /// When it may have expired.
+    /// The earliest time at which the receipt may expire on the server.
     end: Timestamp,
     /// With `?replicas=N`: the lease whose client confirms the commit, and its primary from before
     /// the commit. A receipt can migrate without its data, so only that server's answer counts.
     confirmer: Option<(Lease, Arc<str>)>,
-    /// The N of that lease's client, or else 0.
+    /// How many replicas must confirm the commit: the `?replicas=N` of the client in `confirmer`,
+    /// or else 0.
     pub(super) replicas: u32,
 }
 
 impl CommitReceipt {
-    /// It outlasts the default retries of go-redis and redis-py.
+    /// How long a server keeps a receipt. It outlasts the default retries of go-redis and redis-py.
     pub(super) const TTL: Duration = Duration::from_secs(120);
 
     pub(super) async fn new(leases: &Leases, lock: &LockKey) -> Result<Self, GuardError> {
@@ -51,7 +53,8 @@ impl CommitReceipt {
         wire::receipt_key(&self.lock, self.id)
     }
 
-    /// Without the receipt, a second copy may have been applied again, or refused.
+    /// Fails if the receipt may have expired. Without the receipt, a resent commit may have been
+    /// applied again, or refused.
     pub(super) fn check_age(&self) -> Result<(), GuardError> {
         if clock::now() >= self.end {
             let reason = "the commit took over two minutes, so it may have been applied twice, or \
@@ -62,9 +65,11 @@ impl CommitReceipt {
         Ok(())
     }
 
-    /// With `?replicas=N`, waits until the replicas have the commit. The error says why not.
+    /// With `?replicas=N`, waits until the replicas have the commit. The error says why they have
+    /// not confirmed it.
     ///
-    /// A renewal would not do: it also succeeds at a new primary that lacks the commit.
+    /// It writes to the receipt. A renewal of the lease would not do, since it also succeeds at a
+    /// new primary that lacks the commit.
     pub(super) async fn await_replicas(&self) -> Result<(), String> {
         const CLOSED: &str = "the lock's client was closed before the replicas had confirmed it";
         const MOVED: &str = "the lock's primary does not have it, or has changed meanwhile, as in a \

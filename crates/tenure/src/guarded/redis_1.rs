@@ -62,7 +62,8 @@ async fn send(call: &RedisCall, mut connection: impl Connection) -> Result<Value
     loop {
         let mut command = Cmd::new();
         command.arg(call.request());
-        // A blocking connection has answered at the first poll, so only its own timeout applies.
+        // A blocking connection completes the query in the first poll, so only its own timeout
+        // applies.
         let answer = tokio::select! {
             biased;
             answer = connection.query(&command) => answer,

@@ -94,7 +94,7 @@ macro_rules! parsed_from_text {
     )*};
 }
 
-// Without `u8`, since `Vec<u8>` is one value.
+// `u8` is left out, since `Vec<u8>` must be read as one string, and not as a list.
 parsed_from_text!(i8, i16, i32, i64, i128, isize, u16, u32, u64, u128, usize, f32, f64);
 
 impl<T: FromReply> FromReply for Option<T> {

@@ -2,7 +2,8 @@
 //!
 //! `go/internal/sqlfence/errors.go` has the same rules.
 //!
-//! Servers translate their messages, and some drivers omit the codes. So either counts.
+//! Servers translate their messages, and some drivers omit the error codes. So an error is
+//! recognised by either its code or its message.
 
 use std::error::Error;
 
@@ -44,7 +45,8 @@ impl SqlError {
         self.has_code(&["1295"]) || self.says(&["prepared statement protocol"])
     }
 
-    /// Whether the transaction of a savepoint has ended, or has never begun.
+    /// Whether the error says that the savepoint is missing, so its transaction has ended or has
+    /// never begun.
     pub(super) fn lacks_savepoint(&self) -> bool {
         self.has_code(&["1305"]) || self.says(&["does not exist", "no such savepoint"])
     }
@@ -74,7 +76,8 @@ impl SqlError {
         phrases.iter().any(|phrase| self.0.contains(phrase))
     }
 
-    /// A number after a colon or a dot may be part of an address.
+    /// Whether the message has one of these error codes as a separate word. A number after a colon
+    /// or a dot does not count, since it may be part of an address.
     fn has_code(&self, codes: &[&str]) -> bool {
         let is_separator = |letter: char| !letter.is_alphanumeric() && !":.-".contains(letter);
         self.0.split(is_separator).any(|word| codes.contains(&word.trim_end_matches([':', '.'])))

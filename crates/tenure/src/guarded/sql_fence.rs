@@ -33,14 +33,16 @@ pub struct SqlFence {
     rows: Vec<FenceRow>,
     nonce: i64,
     steps: VecDeque<FenceStep>,
-    /// What else a verdict must check to prove one open transaction, if anything.
+    /// An extra SQL condition for the verdict statements, which proves that all statements ran in
+    /// one open transaction; empty if none is needed.
     condition: String,
 }
 
-/// One statement. A number is the position of a row.
+/// One statement of a fence. A `usize` is an index into the fence's rows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum FenceStep {
-    /// Reads this expression, which must have the same value at each verdict.
+    /// Reads this SQL expression, a stamp that identifies the transaction. Each verdict checks that
+    /// it still has the same value.
     ReadStamp(&'static str),
     LockRows,
     ReadTurn(usize),
@@ -48,7 +50,8 @@ enum FenceStep {
     Probe(usize),
     RollBackProbe,
     Release,
-    /// Its error proves that a transaction is open, and that the function passes errors on.
+    /// A statement that fails only inside a transaction. Its error proves that a transaction is
+    /// open, and that the user's function passes errors on.
     MustFail,
     Claim(usize),
     ReadVerdict(usize),
@@ -92,7 +95,7 @@ impl SqlFence {
         })
     }
 
-    /// Takes the value in the first row of that statement's result, if it has a row.
+    /// Records the result of the current statement: the value in its first row, if it has a row.
     ///
     /// # Errors
     ///
@@ -123,14 +126,15 @@ impl SqlFence {
             _ => {}
         }
         if self.steps.is_empty() {
-            // Again under the locks of the rows: a later holder may have rolled back, or its row
-            // may have been deleted.
+            // Check the leases again, now that the rows are locked: the table shows no later holder
+            // if that holder has rolled back, or if its row was deleted.
             self.leases.check()?;
         }
         Ok(())
     }
 
-    /// Takes the driver's message, with its code, if the statement has failed.
+    /// Records that the current statement has failed. `message` is the driver's error text, with
+    /// its code.
     ///
     /// # Errors
     ///
@@ -160,7 +164,8 @@ impl SqlFence {
         Err(unavailable(&self.lock, format!("the fence has failed: {shown}; {advice}")))
     }
 
-    /// The same with the driver's error itself.
+    /// Records the result of the current statement by calling `answered` or `failed`. The driver's
+    /// error is kept as the cause.
     pub(super) fn take<E: Into<BoxError>>(
         &mut self,
         result: Result<Option<i64>, E>,
@@ -171,7 +176,8 @@ impl SqlFence {
         }
     }
 
-    /// What a `SELECT` has added to the nonce, unless the row has a later holder.
+    /// Decodes the result of a `SELECT`: returns what the statement has added to the nonce. Fails
+    /// if the row has a later holder, or if the value cannot be that statement's result.
     fn number_in(&self, first_value: Option<i64>, row: usize) -> Result<i64, GuardError> {
         let row = self.row(row);
         let value = first_value.unwrap_or_default();
@@ -185,8 +191,10 @@ impl SqlFence {
         Ok(number)
     }
 
-    /// A fencing token is about the time of its grant. One from the future refuses every holder
-    /// until that time, so a retry would not help.
+    /// Returns the error for a row that has a later holder's fencing token, `token`. That is
+    /// usually a lost lease. But a fencing token is roughly the time of its grant in microseconds,
+    /// and one from the future refuses every holder until that time. A retry would not help, so the
+    /// error then says how to reset the row.
     fn superseded(&self, row: &FenceRow, token: u64) -> GuardError {
         let latest_known = clock::node_time().wall_us.max(row.lease.fencing_token().get());
         let minutes_ahead = token.saturating_sub(latest_known) / 60_000_000;
@@ -223,17 +231,19 @@ impl SqlFence {
 fn steps(dialect: Dialect, rows: usize) -> VecDeque<FenceStep> {
     let mut steps = VecDeque::from([FenceStep::LockRows]);
     match dialect {
-        // Before the write, since some libraries commit after each write, and only then.
+        // Read the stamp before the write, since some libraries commit after each write, and only
+        // then.
         Dialect::PostgreSql => steps.push_front(FenceStep::ReadStamp(sql::START_STAMP)),
         // A write sees the current row, but under REPEATABLE READ the transaction's reads see its
-        // snapshot. So the claim compares the two, by a counter that each fence raises. Only an
-        // open transaction, on a table that has transactions, can undo the probe.
+        // snapshot. So the write that claims the row compares the two, by the counter `turn`, which
+        // each fence raises. The probe is a test write: only an open transaction, on a table that
+        // has transactions, can undo it.
         Dialect::MySql => {
             steps.extend((0..rows).map(FenceStep::ReadTurn));
             steps.extend([FenceStep::Savepoint, FenceStep::Probe(0), FenceStep::RollBackProbe]);
         }
-        // After the write, since some drivers begin the transaction only then. The savepoint does
-        // not outlast a transaction for each statement.
+        // Test for a transaction after the write, since some drivers begin one only then. The
+        // savepoint detects a function that uses a new transaction for each statement.
         Dialect::Sqlite => {
             steps.extend([FenceStep::MustFail, FenceStep::Savepoint, FenceStep::Release]);
         }
@@ -247,11 +257,13 @@ fn steps(dialect: Dialect, rows: usize) -> VecDeque<FenceStep> {
     steps
 }
 
-/// No count of rows comes near a nonce, and JavaScript's numbers hold each answer exactly.
+/// The smallest nonce; all are below twice this value. So no count of rows comes near a nonce, and
+/// JavaScript's numbers hold each answer exactly.
 const MIN_NONCE: u64 = 1 << 48;
 const MAX_TURN: i64 = 1 << 40;
 
-/// More than working clocks differ.
+/// From how many minutes ahead of the clocks a stored fencing token is blamed on a wrong clock.
+/// Working clocks differ by less.
 const MAX_MINUTES_AHEAD: u64 = 10;
 
 const NO_TRANSACTION: &str = "the statements did not run in one open transaction, as in autocommit \

@@ -58,22 +58,24 @@ impl FenceRow {
         Self { lease: lease.clone(), name, fence, holder: digest(lease), seen_turn: -1 }
     }
 
-    /// Gives the negative token of a later holder, or else `nonce` plus the row's `turn`.
+    /// Returns a statement that selects the negated fencing token of a later holder, or else
+    /// `nonce` plus the row's `turn`.
     pub(super) fn read_turn(&self, nonce: i64) -> String {
         self.select(nonce, "turn", -1, &self.source())
     }
 
-    /// Gives `nonce` plus a stamp of the transaction. It names the row, so that a sharded database
-    /// asks the server that will give the verdict.
+    /// Returns a statement that selects `nonce` plus the transaction's stamp. It names the row, so
+    /// that a sharded database asks the server that will give the verdict.
     pub(super) fn read_stamp(&self, nonce: i64, stamp: &str) -> String {
-        // A pooler may send a plain read to a standby, whose transaction has another stamp. No fence
-        // is negative, so this locks no row for which the write could wait, if the function uses
-        // two connections.
+        // Use a locking read, since a pooler may send a plain read to a standby, whose transaction
+        // has another stamp. No `fence` is negative, so this locks no row for which the write could
+        // wait, if the user's function uses two connections.
         let read = format!("SELECT 1 FROM {} AND fence < 0 FOR UPDATE SKIP LOCKED", self.source());
         format!("SELECT {nonce} + {stamp} AS tenure FROM (SELECT COUNT(*) FROM ({read}) g) f")
     }
 
-    /// Changes the row only if the snapshot has its current version.
+    /// Returns the MySQL statement that stores this holder in the row. It changes the row only if
+    /// the transaction's snapshot has the row's current version.
     pub(super) fn claim_in_mysql(&self) -> String {
         let Self { name, fence, holder, seen_turn, .. } = self;
         format!(
@@ -82,19 +84,22 @@ impl FenceRow {
         )
     }
 
-    /// A write that [`ROLL_BACK_PROBE`] must undo. Its result differs from that of a claim.
+    /// Returns a test write that [`ROLL_BACK_PROBE`] must undo, which only an open transaction can.
+    /// It adds 2 to `turn`, so its result differs from that of a claim.
     pub(super) fn probe_in_mysql(&self) -> String {
         format!("UPDATE tenure_fences SET turn = turn + 2 WHERE name = '{}'", self.name)
     }
 
-    /// Gives the negative token of a later holder, or else `nonce` plus a verdict. Except on
-    /// SQLite, the row must also meet `condition`.
+    /// Returns the final statement for this row. It selects the negated fencing token of a later
+    /// holder, or else `nonce` plus a verdict, such as `FENCED`. Except on SQLite, the row must
+    /// also meet `condition`.
     pub(super) fn read_verdict(&self, dialect: Dialect, nonce: i64, condition: &str) -> String {
         let Self { fence, seen_turn, .. } = self;
         let mut source = self.source();
         let (cases, without_row) = match dialect {
-            // The row may be from an earlier fence of this holder, if the function has hidden an
-            // error of the write. Waiting for it could mean waiting for the function's own pool.
+            // Lock the row, since it may be from an earlier fence of this holder, if the user's
+            // function has hidden an error of the write. Skip it if it is locked, since waiting
+            // could mean waiting for the function's own pool.
             Dialect::PostgreSql => {
                 source = format!("(SELECT fence, holder FROM {source} FOR UPDATE SKIP LOCKED) f");
                 (format!("WHEN fence = {fence}{condition} THEN {FENCED}"), NO_TRANSACTION)
@@ -116,8 +121,9 @@ impl FenceRow {
         format!("tenure_fences WHERE name = '{}'", self.name)
     }
 
-    /// Always has one row. A server that has lost its data may issue a fencing token twice; then
-    /// only the first holder is admitted.
+    /// Builds a `SELECT` that always has one row: the negated fencing token of a later holder, or
+    /// else `nonce` plus `value`, or plus `without_row` if the row is missing. A server that has
+    /// lost its data may issue a fencing token twice; then only the first holder is admitted.
     fn select(&self, nonce: i64, value: &str, without_row: i64, source: &str) -> String {
         let Self { fence, holder, .. } = self;
         format!(
@@ -128,7 +134,8 @@ impl FenceRow {
         )
     }
 
-    /// For an operator, if the row has this token from a wrong clock.
+    /// Returns the statement by which an operator resets the row, if its fencing token `token` came
+    /// from a wrong clock.
     pub(super) fn reset(&self, token: u64) -> String {
         format!(
             "UPDATE tenure_fences SET fence = 0, turn = turn + 1 \
@@ -138,7 +145,8 @@ impl FenceRow {
     }
 }
 
-/// Locks all rows. Except on MySQL, it also claims those that have no later holder.
+/// Returns the statement that locks all rows, and creates missing ones. Except on MySQL, it also
+/// claims those that have no later holder.
 pub(super) fn lock_rows(rows: &[FenceRow], dialect: Dialect) -> String {
     let values = |FenceRow { name, fence, holder, .. }: &FenceRow| match dialect {
         Dialect::MySql => format!("('{name}', 0, '', 0)"),
@@ -147,7 +155,8 @@ pub(super) fn lock_rows(rows: &[FenceRow], dialect: Dialect) -> String {
     let values: Vec<_> = rows.iter().map(values).collect();
     let values = format!("(name, fence, holder, turn) VALUES {}", values.join(", "));
     if dialect == Dialect::MySql {
-        // A write would show the current row even to an old snapshot.
+        // Lock an existing row without changing it, since a real write would show the current row
+        // even to an old snapshot.
         return format!("INSERT INTO tenure_fences {values} ON DUPLICATE KEY UPDATE turn = turn");
     }
     format!(
@@ -157,30 +166,34 @@ pub(super) fn lock_rows(rows: &[FenceRow], dialect: Dialect) -> String {
     )
 }
 
-// The verdicts.
+// The verdicts, which a row's final statement adds to the nonce.
 pub(super) const FENCED: i64 = 0;
 pub(super) const NO_TRANSACTION: i64 = -1;
 pub(super) const OLD_SNAPSHOT: i64 = -2;
 
-/// The stamp of a transaction on PostgreSQL: its start in microseconds, modulo the 2^40 that an
-/// answer has room for. Unlike `xmin`, it exists in a view; unlike `set_config`, it pins no proxy.
+/// The stamp that identifies a transaction on PostgreSQL: its start in microseconds, modulo the
+/// 2^40 that an answer has room for. Unlike `xmin`, it exists in a view; unlike `set_config`, it
+/// does not make a proxy pin the connection.
 ///
-/// It is [`NO_STAMP`] until the clock has moved on, since the next transaction could have the same.
+/// It is [`NO_STAMP`] until the clock has moved on, since the next transaction could have the same
+/// start time.
 pub(super) const START_STAMP: &str = "CASE WHEN clock_timestamp() = CURRENT_TIMESTAMP THEN -1 ELSE \
     MOD(CAST(EXTRACT(EPOCH FROM CURRENT_TIMESTAMP) * 1000000 AS BIGINT), 1099511627776) END";
 pub(super) const NO_STAMP: i64 = -1;
 
-/// The stamp under such a coarse clock. Not every database with PostgreSQL's protocol has it.
+/// The fallback stamp, for a clock that has not moved since the transaction began: the
+/// transaction's id. Not every database with PostgreSQL's protocol has it.
 pub(super) const ID_STAMP: &str = "MOD(txid_current(), 1099511627776)";
 
 pub(super) const SAVEPOINT: &str = "SAVEPOINT tenure_needs_a_transaction";
 pub(super) const ROLL_BACK_PROBE: &str = "ROLLBACK TO SAVEPOINT tenure_needs_a_transaction";
 pub(super) const RELEASE: &str = "RELEASE SAVEPOINT tenure_needs_a_transaction";
 
-/// These fail in a transaction, and have no effect outside of one. A mistaken `BEGIN` would leave
-/// a transaction open on a pool's connection.
+/// Statements that fail inside a transaction, and have no effect outside of one, so they test for
+/// an open transaction. A test with `BEGIN` could leave a transaction open on a pool's connection.
 pub(super) const FAILS_IN_MYSQL: &str = "SET TRANSACTION READ WRITE";
 pub(super) const FAILS_IN_SQLITE: &str = "PRAGMA temp.synchronous = OFF";
 
-/// On MySQL, `BEGIN` and `COMMIT` set this count to zero.
+/// A condition on MySQL that no `BEGIN` or `COMMIT` came between the claim and the verdict: either
+/// would set `ROW_COUNT()` to zero.
 pub(super) const FOLLOWS_THE_CLAIM: &str = " AND ROW_COUNT() <> 0";

@@ -32,7 +32,7 @@ impl RedisCall {
         Self { call, needs_text: AtomicBool::new(false) }
     }
 
-    /// Prepares the read with these words: a command's name, its key, and its other arguments.
+    /// Prepares a read. `command` has the command's name, its key, and its other arguments.
     ///
     /// # Errors
     ///
@@ -45,7 +45,8 @@ impl RedisCall {
         GuardedCall::read(Leases::new(leases), vec![command]).await.map(Self::new)
     }
 
-    /// The same for a commit. Send it at once, since the time of its receipt is running.
+    /// Prepares a commit. Each command has its name, its key, and its other arguments. Send the
+    /// call at once, since the client counts the TTL of the commit's receipt from this moment.
     ///
     /// # Errors
     ///
@@ -86,12 +87,13 @@ impl RedisCall {
         self.call.committed(reply, false).await
     }
 
-    /// Takes an error: that of a server, which begins with its code, or that of the client. Succeeds
-    /// if [the request](Self::request) must be sent again, which its receipt makes safe.
+    /// Handles the error of the request: that of a server, which begins with its code, or that of
+    /// the client. Succeeds if [the request](Self::request) must be sent again, which its receipt
+    /// makes safe.
     ///
     /// # Errors
     ///
-    /// The meaning of any other error.
+    /// The `GuardError` for the given error, if the request must not be sent again.
     ///
     /// # Cancel safety
     ///
@@ -107,7 +109,7 @@ impl RedisCall {
         if is_of_migration(error) {
             return self.await_migration(error).await;
         }
-        // Even a refusal may be that of a second copy, whose first was applied.
+        // Even a refusal may answer a resent request, whose first copy was applied.
         Err(self.call.rejection(error).await.unwrap_or_else(|| self.call.unknown(error)))
     }
 
@@ -144,7 +146,8 @@ impl RedisCall {
     /// Cancel safe: it only waits.
     pub async fn time_out(&self) -> GuardError {
         if !self.wait_for_limit().await {
-            // The clients are closed, so the call keeps no lock from others.
+            // The lock's clients are closed, so the call keeps no lock from others, and needs no
+            // time limit.
             return std::future::pending().await;
         }
         self.timed_out()
@@ -170,14 +173,15 @@ impl RedisCall {
         true
     }
 
-    /// The two waits of [`RedisCall::time_out`], for a host with timers of its own. The second
-    /// begins when the caller runs again, so an executor that was blocked can still read the answer.
+    /// The two consecutive waits of [`RedisCall::time_out`], for a binding with timers of its own.
+    /// The second begins when the caller runs again, so an executor that was blocked can still read
+    /// the answer.
     #[must_use]
     pub fn time_limits(&self) -> [Duration; 2] {
         [self.call.time_limit().saturating_sub(LAST_WAIT), LAST_WAIT]
     }
 
-    /// The error after those waits.
+    /// Returns the error for a request that still has no answer after both waits of `time_limits`.
     #[must_use]
     pub fn timed_out(&self) -> GuardError {
         self.call.unknown(&format!(
@@ -188,7 +192,8 @@ impl RedisCall {
     }
 }
 
-/// Clients of a cluster repeat such a request themselves, and then report it in their own words.
+/// Whether the error says that the keys' slot is migrating. Cluster clients repeat such a request
+/// themselves, and then report it with their own error text.
 fn is_of_migration(error: &str) -> bool {
     error.starts_with("TRYAGAIN ")
         || error.starts_with("ASK ")

@@ -44,7 +44,8 @@ pub struct ListedLock {
     pub unknown: Option<NodeErrors>,
 }
 
-// Released programs rely on these. The errors inside are only read, so a panic cannot damage them.
+// Programs written for earlier releases rely on these traits. The errors inside are only read, so a
+// panic cannot damage them.
 impl std::panic::UnwindSafe for ListedLock {}
 impl std::panic::RefUnwindSafe for ListedLock {}
 

@@ -53,7 +53,7 @@ pub struct Listing {
     engine: Engine,
     progress: ListProgress,
     stage: ListStage,
-    /// The rest of the last message.
+    /// The locks of the last message that the caller has not yet taken.
     received: vec::IntoIter<Found>,
 }
 
@@ -105,7 +105,8 @@ impl Listing {
                 }
                 continue;
             };
-            // Outside the budget of a surrounding task, for the reason given at `Engine::ask`.
+            // Exempt from tokio's cooperative scheduling budget, for the reason given at
+            // `Engine::ask`.
             let message = tokio::task::unconstrained(poll_fn(|cx| messages.poll_recv(cx)));
             let message = ready!(pin!(message).poll(cx));
             let error = match message {

@@ -22,7 +22,7 @@ pub struct ListProgress(Arc<KeyCounts>);
 #[derive(Debug, Default)]
 struct KeyCounts {
     scanned: AtomicU64,
-    /// Zero while it is unknown.
+    /// The number of keys on all servers; zero while it is unknown.
     total: AtomicU64,
 }
 

@@ -10,12 +10,13 @@ use crate::error::NodeErrors;
 #[derive(Debug)]
 pub(crate) struct ListRequest {
     pub(crate) pattern: KeyPattern,
-    /// Any key that matches may be a lock, even without keys that tenure has derived from it.
+    /// Whether any key that matches may be a lock, even without keys that tenure has derived from
+    /// it.
     pub(crate) other_libraries: bool,
     /// The keys to read, instead of searching for them.
     pub(crate) only: Option<Vec<LockKey>>,
     pub(crate) unknown_locks: bool,
-    /// A free lock is listed if its last grant is younger.
+    /// A free lock is listed too if its last grant was less than this long ago.
     pub(crate) granted_within: Duration,
     /// The longest TTL of any lock, and so how long a server may lack one that it has forgotten.
     pub(crate) max_ttl: Ttl,
@@ -35,7 +36,7 @@ impl ListRequest {
     }
 }
 
-/// A lock that the pass has found.
+/// A lock that the search has found.
 #[derive(Debug)]
 pub(crate) struct Found {
     pub(crate) key: LockKey,
@@ -44,7 +45,7 @@ pub(crate) struct Found {
     pub(crate) unknown: Option<NodeErrors>,
 }
 
-/// A message from the pass, on the engine's thread, to its listing.
+/// A message from the search, which runs on the engine's thread, to its `Listing`.
 #[derive(Debug)]
 pub(crate) enum ListMessage {
     Locks(Vec<Found>),

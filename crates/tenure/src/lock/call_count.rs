@@ -9,7 +9,8 @@ use crate::{
     event,
 };
 
-/// Accompanies one call. If it is dropped unsettled, the caller was cancelled while it waited.
+/// Counts the outcome of one call in the metrics. If it is dropped before an outcome is counted,
+/// the caller was cancelled while it waited, which counts as a refusal.
 ///
 /// It is one pointer, since every waiting caller has one.
 #[must_use = "dropping it counts a refusal"]
@@ -20,7 +21,8 @@ impl<'a> CallCount<'a> {
         Self(Some(lock))
     }
 
-    /// A set counts under the class of its first lock.
+    /// Creates the counter for a call on a set of locks, which counts under the class of its first
+    /// lock.
     pub(super) const fn of_set(locks: &'a [Lock]) -> Self {
         Self(locks.first())
     }
@@ -53,7 +55,8 @@ impl<'a> CallCount<'a> {
 
 impl Drop for CallCount<'_> {
     fn drop(&mut self) {
-        // After the end of the client, or in a forked child, the call no longer waited.
+        // Count no refusal if the client has ended, or in a forked child, since the call was no
+        // longer waiting then.
         if let Some(lock) = self.0
             && lock.engine.is_running()
         {

@@ -48,8 +48,9 @@ impl Lock {
         Ok(doctor::judge(&self.facts().await?, ttl.get()))
     }
 
-    /// Like [`Lock::doctor`], for a monitor that has a user of its own. If a server denies this user
-    /// the trial, it is unknown whether that server grants locks, and no finding.
+    /// Like [`Lock::doctor`], for a monitor that logs in as a user of its own. If a server denies
+    /// this user the trial acquisition, the report treats it as unknown whether that server grants
+    /// locks, and not as a finding.
     ///
     /// # Errors
     ///
@@ -65,8 +66,8 @@ impl Lock {
         Ok(doctor::judge(&facts, ttl.get()))
     }
 
-    /// Like [`Lock::try_nodes`], but tries all shards of a cluster at once, and names each by its
-    /// primary, as it does the primary of sentinels.
+    /// Like [`Lock::try_nodes`], but tries all shards of a cluster at once. Each report is named
+    /// after the shard's primary; with sentinels, after the primary that they name.
     ///
     /// At the other shards, and where replicas must acknowledge a lock that another client holds,
     /// it tries the key with a suffix such as `:doctor-1`. A key with a hash tag leads only to its
@@ -84,7 +85,8 @@ impl Lock {
         Ok(reports)
     }
 
-    /// Trials and questions run side by side, so a silent server costs its time limit only once.
+    /// Gathers the facts for the doctor's report. The trial acquisitions and the queries run
+    /// concurrently, so a silent server costs its time limit only once.
     async fn facts(&self) -> Result<Facts, InspectError> {
         let key = self.inspected_key()?;
         let protocol = self.engine.protocol();
@@ -117,7 +119,8 @@ impl Lock {
                 return Ok(Trials::OfNodes(vec![NodeReport::of_failure(error)]));
             }
             Ok(Layout::Primary(primary)) => Some(primary),
-            // Locks may work although the map is hidden.
+            // Try the lock anyway, since locks may work although the cluster's slot map cannot be
+            // read.
             Ok(Layout::Address) | Err(_) => None,
         };
         let report = self.try_primary(&key, primary.as_ref(), None).await?;
@@ -135,7 +138,8 @@ impl Lock {
         task::all(trials).await.into_iter().filter_map(Result::transpose).collect()
     }
 
-    /// Tries one key after another until a trial is conclusive; `None` if no key leads there.
+    /// Tries one key after another at a primary, until a trial is conclusive. Returns `None` if
+    /// none of the trial keys maps to that primary.
     async fn try_primary(
         &self,
         key: &LockKey,

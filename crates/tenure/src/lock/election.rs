@@ -67,8 +67,8 @@ impl Election {
         self.lock.key()
     }
 
-    /// The lock whose holder is the leader, with this value: for [`Lock::try_acquire`] and the
-    /// other ways to acquire it.
+    /// Returns the lock of a candidate with this `value`; the lock's holder is the leader. Use it
+    /// for [`Lock::try_acquire`] and the other ways to acquire a lock.
     ///
     /// The value has at most 192 bytes, where a space, a `%` and each byte that is not printable
     /// ASCII count as three. The first operation refuses a longer one.
@@ -307,7 +307,8 @@ impl Election {
         Observer::new(self.lock.clone())
     }
 
-    /// As [`Election::campaign`], but begins again after a failure that time may end.
+    /// Like [`Election::campaign`], but tries again after an outage, for as long as the wait
+    /// permits.
     pub(crate) async fn campaign_through_outages(
         &self,
         value: &str,
@@ -336,7 +337,7 @@ impl Election {
     super::setters!();
 }
 
-/// Runs the work of one term, and ends the term. `None` if it was lost.
+/// Runs the work of one term, and ends the term. Returns `None` if the term was lost.
 async fn serve<T>(
     work: impl Future<Output = T>,
     term: LockGuard,

@@ -19,7 +19,7 @@ macro_rules! guard_methods {
         ///
         /// # Errors
         ///
-        /// As there.
+        /// As `LockGuard::extend`.
         ///
         /// # Cancel safety
         ///
@@ -36,7 +36,7 @@ macro_rules! guard_methods {
         ///
         /// # Errors
         ///
-        /// As there.
+        /// As `LockGuard::revalidate`.
         ///
         /// # Cancel safety
         ///
@@ -72,7 +72,7 @@ macro_rules! guard_methods {
             block_on(self.$field.revalidate())
         }
     };
-    // These send nothing, so they are the same in both APIs.
+    // These methods send nothing, so they are the same in the async and the blocking API.
     (local, $field:tt) => {
         /// The lock's key.
         #[must_use]
@@ -121,7 +121,7 @@ macro_rules! guard_methods {
         ///
         /// # Errors
         ///
-        /// As there.
+        /// As `LockGuard::ensure_held`.
         pub fn ensure_held(&self) -> Result<(), $crate::error::Loss> {
             self.$field.ensure_held()
         }

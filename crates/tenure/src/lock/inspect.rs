@@ -116,8 +116,9 @@ impl Lock {
         let mut is_first = true;
         loop {
             let reports = self.report(Some(self.new_token(&key)?)).await?;
-            // A proxy may close the connection at its first command, and an idle one may have died.
-            // The next trial needs a new token, since its undo has cancelled this one.
+            // Repeat the trial if a proxy closed the connection at its first command, or an idle
+            // connection had died. The next trial needs a new lock token, since the undo has
+            // cancelled this one.
             let troubles = reports.iter().filter_map(|report| report.trouble.as_ref());
             let has = |remedy| troubles.clone().any(|error| error.remedy() == remedy);
             let may_repeat = std::mem::take(&mut is_first) && has(Remedy::Repeat);
@@ -131,7 +132,7 @@ impl Lock {
         let key = self.inspected_key()?;
         let bad = |error| InspectError::Config { key: Some(key.clone()), error };
         let max_ttl = self.options.checked_max_ttl().map_err(bad)?;
-        // A question about one lock depends on a majority, and a trial of the servers on each.
+        // A majority is enough to report on one lock, but a trial needs the answer of every server.
         let awaits_all = trial.is_some() || self.options.node_limit.is_some();
         self.engine.report(Some(key), max_ttl, trial, awaits_all).await
     }

@@ -302,7 +302,7 @@ impl Lock {
     /// ```
     #[doc(alias = "unlock")]
     pub async fn release(&self, token: &Token) -> Result<(), ReleaseError> {
-        // Checked like a resumption, since the token may be that of a share.
+        // Check the request like a resumption, since the token may be that of a share.
         let request = self.request(AcquireKind::Resume(token.clone()), ONE_ATTEMPT);
         let request = request.map_err(|(key, error)| ReleaseError::Config { key, error })?;
         let release = Box::new(release_by_token(&request, token.clone()));
@@ -415,7 +415,8 @@ impl Lock {
         Ok(request)
     }
 
-    /// The request for one attempt, for callers that must find bad input before they act.
+    /// Builds the request for a single attempt. For callers that must detect bad input before they
+    /// act.
     fn checked_request(&self) -> Result<Box<AcquireRequest>, AcquireError> {
         self.acquire_request(AcquireKind::IfFree, ONE_ATTEMPT)
     }
@@ -432,7 +433,8 @@ impl Lock {
         AcquireError::Config { key: self.key().ok().cloned(), error }
     }
 
-    /// The key, for an operation that needs no lease. A bad setting is an error there, too.
+    /// Returns the key, for an operation that needs no lease. Fails for a bad setting as well as
+    /// for a bad key.
     fn inspected_key(&self) -> Result<LockKey, InspectError> {
         Ok(self.inspected_request()?.key)
     }
@@ -442,7 +444,7 @@ impl Lock {
         request.map_err(|(key, error)| InspectError::Config { key, error })
     }
 
-    /// A token for a request that leaves no lease.
+    /// Creates a random lock token for a request that leaves no lease behind.
     fn new_token(&self, key: &LockKey) -> Result<Token, InspectError> {
         let random = random::token().map_err(|error| InspectError::Config {
             key: Some(key.clone()),
@@ -469,8 +471,8 @@ impl Lock {
         Ok(acquired)
     }
 
-    /// Acquires a lease under which no work begins yet. Until [`Lock::begin_min_hold`], its release
-    /// frees the lock at once.
+    /// Acquires a lease without starting its minimum hold. Until [`Lock::begin_min_hold`], its
+    /// release frees the lock at once.
     async fn acquire_unbegun(
         &self,
         kind: AcquireKind,
@@ -484,7 +486,7 @@ impl Lock {
         guard.cell().set_min_hold(self.options.min_hold);
     }
 
-    /// Sends a command that ends like an acquisition.
+    /// Sends a command that the engine answers like an acquisition, and turns a grant into a guard.
     async fn ask_for_lease(
         &self,
         request: Box<AcquireRequest>,
@@ -553,7 +555,7 @@ fn stopped(key: &LockKey) -> InspectError {
     InspectError::EngineStopped { key: Some(key.clone()) }
 }
 
-/// The lock was not acquired.
+/// The result of an acquisition that did not get the lock, although nothing failed.
 struct Missed {
     key: LockKey,
     waited: Duration,

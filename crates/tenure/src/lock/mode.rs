@@ -17,7 +17,7 @@ pub(super) enum Mode {
         permits: u32,
         limit: u32,
     },
-    /// The exclusive lock, with a leader's value as its label if it has a value.
+    /// The exclusive lock, for a candidate of an election. A `value` replaces the holder's label.
     Candidate {
         value: Option<Arc<str>>,
     },
@@ -27,7 +27,7 @@ impl Mode {
     pub(super) const READ: Self =
         Self::Shared { permits: Share::READER.permits(), limit: Share::READER.limit() };
 
-    /// Adds the terms of a share, or the value of a leader, to a request.
+    /// Adds the mode to a request: a share's permits and limit, or a candidate's value.
     ///
     /// # Errors
     ///
@@ -48,7 +48,8 @@ impl Mode {
                 refuse_min_hold(request, "a term ends when its leader resigns, so leave it unset")?;
             }
         }
-        // A token keeps the terms that it was acquired with, whichever handle it is given to.
+        // A resumed token keeps the mode that it was acquired with, whichever handle it is given
+        // to.
         if let AcquireKind::Resume(token) = &request.kind {
             request.share = token.share();
             if request.share.is_some() {
@@ -102,7 +103,8 @@ fn leader_label(value: &str) -> Result<HolderLabel, ConfigError> {
     })
 }
 
-/// Cuts a label between two characters, to leave room in the token for the terms of a share.
+/// Truncates a label at a character boundary, to leave room in the lock token for a share's permits
+/// and limit.
 fn cut(label: &HolderLabel) -> HolderLabel {
     let mut label = label.clone();
     while label.encoded().len() > MAX_SHARE_LABEL {
@@ -113,7 +115,8 @@ fn cut(label: &HolderLabel) -> HolderLabel {
     label
 }
 
-/// In encoded bytes. With the longest terms, this makes the 192 that earlier releases can read.
+/// The longest label of a share, in encoded bytes. Together with the longest permits and limit, it
+/// makes the 192 bytes that earlier releases can read.
 const MAX_SHARE_LABEL: usize = 176;
 
 #[cfg(test)]

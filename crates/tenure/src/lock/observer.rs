@@ -132,13 +132,14 @@ impl futures_core::Stream for Observer {
             return Poll::Ready(None);
         }
         let observed = ready!(self.poll_change(cx));
-        // A stopped engine cannot pause, so a consumer that skips errors would spin.
+        // End the stream once the engine has stopped. Without the engine's timers there is no pause
+        // between requests, so a consumer that skips errors would spin.
         self.has_ended = matches!(observed, Err(InspectError::EngineStopped { .. }));
         Poll::Ready(Some(observed))
     }
 }
 
-/// A request has one receiver, so the clone sends its own.
+/// The clone does not share a request in progress, which has only one receiver. It sends its own.
 impl Clone for Observer {
     fn clone(&self) -> Self {
         Self {
@@ -172,7 +173,8 @@ pub(super) async fn leader(lock: &Lock) -> Result<Option<Leader>, InspectError> 
         return Ok(None);
     }
     let Some(Held { holder: Holder::Tenure(label), .. }) = inspection.held else { return Ok(None) };
-    // A minimum hold keeps the key after its holder has resigned.
+    // A minimum hold keeps the key after its holder has resigned, with the label "cooling down".
+    // Such a holder is no leader.
     let value = label.decoded();
     if value == "cooling down" || value.ends_with(", cooling down") {
         return Ok(None);

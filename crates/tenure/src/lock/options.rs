@@ -65,9 +65,9 @@ impl LockOptions {
     /// waiting, call [`Lock::try_acquire`]. [`LockOptions::max_wait`] takes a `Duration`.
     ///
     /// A wait without a limit fails if this client has never reached its servers, since the address
-    /// may be wrong. Otherwise it outlasts every error that may pass, such as an outage, a
-    /// migration, or a server that is loading or full. If too many of several servers do not vote
-    /// yet, it keeps waiting too: see [`LockOptions::max_ttl`].
+    /// may be wrong. Otherwise it outlasts every transient error, such as an outage, a migration,
+    /// or a server that is loading or full. If too many of several servers do not vote yet, it
+    /// keeps waiting too: see [`LockOptions::max_ttl`].
     #[must_use]
     pub fn wait(mut self, wait: Wait) -> Self {
         self.wait = wait;
@@ -141,7 +141,7 @@ impl LockOptions {
     /// its answer is still useful. All servers are asked at once, so a hung server delays an
     /// attempt at most by this limit, and only if the others do not decide it.
     ///
-    /// It does not limit a call that waits: such a call repeats an attempt without an answer for
+    /// This setting does not limit a call that waits. Such a call repeats an unanswered attempt for
     /// up to 2 s, since the server may only be slow, or for the whole wait if that has a limit.
     ///
     /// A lease that is renewed needs two round trips within its TTL. If the servers are too far
@@ -169,11 +169,11 @@ impl LockOptions {
     /// Whether to set the key again, in the background, on a server that has lost it. Only with
     /// several servers; on unless set.
     ///
-    /// Each grant or renewal finds them. Once the key is back, the lease survives the next loss;
-    /// otherwise each loss brings the lease closer to losing its majority. A restored key says
-    /// nothing about the time before, so it counts only after a renewal has proved that a majority
-    /// kept theirs in the meantime. Turn this off if a key that an administrator deletes on some of
-    /// the servers must stay deleted.
+    /// Each grant or renewal finds such servers. Once the key is back, the lease survives the next
+    /// loss; otherwise each loss brings the lease closer to losing its majority. A restored key
+    /// says nothing about the time before, so it counts only after a renewal has proved that a
+    /// majority kept theirs in the meantime. Turn this off if a key that an administrator deletes
+    /// on some of the servers must stay deleted.
     #[must_use]
     pub fn repair(mut self, again: bool) -> Self {
         self.repair = again;
@@ -266,10 +266,11 @@ impl Default for LockOptions {
     }
 }
 
-/// One string for all leases.
+/// The default class for metrics, allocated once and shared by all leases.
 static DEFAULT_CLASS: LazyLock<Class> = LazyLock::new(|| "default".into());
 
-/// How long others wait if the holder crashes. This is enough time to restart the server.
+/// The default TTL, which is how long others wait if the holder crashes. It leaves enough time to
+/// restart the server.
 const DEFAULT_TTL: Duration = Duration::from_secs(10);
 
 /// Whether a lease is renewed in the background.

@@ -40,12 +40,14 @@ impl LockOptions {
         }
     }
 
-    /// The same for a listing, which a bad setting of locks does not fail.
+    /// Like `checked_max_ttl`, but falls back to the default, so that a bad lock setting does not
+    /// fail a listing.
     pub(crate) fn max_ttl_or_default(&self) -> Ttl {
         self.checked_max_ttl().unwrap_or_else(|_| Ttl::new(DEFAULT_MAX_TTL).unwrap_or(Ttl::MIN_TTL))
     }
 
-    /// The request for these settings. Boxed, since many callers may wait.
+    /// Checks these settings, and builds the request for the engine. Boxed, since many callers may
+    /// wait.
     ///
     /// # Errors
     ///
@@ -123,7 +125,8 @@ impl LockOptions {
     }
 }
 
-/// The default of [`LockOptions::max_ttl`]. The command uses a TTL of up to this by default.
+/// The default of [`LockOptions::max_ttl`]. The `tenure` command uses a TTL of up to this by
+/// default.
 const DEFAULT_MAX_TTL: Duration = Duration::from_secs(30);
 const MAX_TTL: Duration = Duration::from_millis(Ttl::MAX_MS);
 

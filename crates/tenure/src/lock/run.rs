@@ -215,17 +215,17 @@ fn work_error_first<T, E>(ran: Nested<T, E>) -> Result<Result<T, E>, RunError<T>
     ran.or_else(|error| error.transpose().map_or_else(|own| Ok(Err(own)), Err))
 }
 
-/// The result of `try_run`.
+/// Flattens a nested result into that of `try_run`.
 pub(crate) fn flatten<T, E: From<RunError<T>>>(ran: Nested<T, E>) -> Result<T, E> {
     work_error_first(ran)?
 }
 
-/// The result of `run_typed` and `lead_typed`.
+/// Flattens a nested result into that of `run_typed` and `lead_typed`.
 pub(crate) fn flatten_typed<T, E: From<WorkError>>(ran: Nested<T, E>) -> Result<T, E> {
     work_error_first(ran).map_err(WorkError::from)?
 }
 
-/// The result of `run_fallible` and `lead_fallible`.
+/// Flattens a nested result into that of `run_fallible` and `lead_fallible`.
 pub(crate) fn flatten_boxed<T>(ran: Nested<T, BoxError>) -> Result<T, WorkError> {
     work_error_first(ran)?.map_err(WorkError::of_work)
 }

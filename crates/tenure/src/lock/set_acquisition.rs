@@ -49,7 +49,8 @@ pub(super) async fn acquire_all(
     }
 }
 
-/// Adds the locks to the guard, unless another client holds one until the wait is over.
+/// Acquires the locks in order, and adds them to `guard`. Returns `None` once it has all, or the
+/// miss if another client holds one until the wait is over.
 async fn acquire_each(
     entries: &[Entry],
     budget: &WaitBudget,
@@ -83,8 +84,9 @@ async fn acquire_each(
     Ok(None)
 }
 
-/// Postpones the maximum holds of an incomplete set, so that its wait does not use them up. This
-/// needs the caller's polls, so the locks of a hung caller still end.
+/// Waits until a lock of an incomplete set is lost. Meanwhile postpones the maximum holds, so that
+/// the set's wait does not use them up. That happens only while the caller polls, so the locks of a
+/// hung caller still end.
 async fn keep_until_lost(
     entries: &[Entry],
     guard: &LockSetGuard,
@@ -101,7 +103,7 @@ async fn keep_until_lost(
             return loss;
         }
         if clock::now() < due {
-            // The engine has stopped.
+            // The sleep ended early, so the engine has stopped.
             return guard.lost().await;
         }
         *postponed = clock::now();
@@ -113,7 +115,8 @@ async fn keep_until_lost(
     }
 }
 
-/// Acquires one lock. Its holds begin in [`LockSetGuard::complete`].
+/// Acquires one lock of a set. Its minimum and maximum hold begin only in
+/// [`LockSetGuard::complete`].
 async fn acquire(
     Entry { lock, max_stall, .. }: &Entry,
     wait: Wait,
@@ -127,5 +130,6 @@ async fn acquire(
     lock.ask_for_lease(request, |request, reply| Command::Acquire { request, reply }).await
 }
 
-/// With this factor, the largest set of free keys takes five round trips.
+/// The factor by which the number of keys tried at once grows. With it, the largest set of free
+/// keys takes five round trips.
 const GROWTH: usize = 8;

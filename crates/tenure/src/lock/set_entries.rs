@@ -12,7 +12,7 @@ use crate::error::{AcquireError, ConfigError};
 
 /// The lock to acquire for one key.
 pub(super) struct Entry {
-    /// Where the key is among the locks that the user gave. Never empty.
+    /// The indices of this key among the locks that the user gave. Never empty.
     pub(super) positions: Vec<usize>,
     pub(super) lock: Lock,
     /// How long an incomplete set that nobody polls keeps this lock: its maximum hold, but at
@@ -51,7 +51,8 @@ pub(super) fn entries(locks: &[Lock]) -> Result<Vec<Entry>, AcquireError> {
     Ok(entries.into_values().collect())
 }
 
-/// What one lease must have to stand for two locks of a key; `None` if it cannot.
+/// Returns the mode of a single lease that covers two locks of one key, or `None` if their modes
+/// conflict.
 fn merged(one: &Mode, other: &Mode) -> Option<Mode> {
     match (one, other) {
         (&Mode::READ, &Mode::READ) => Some(Mode::READ),
@@ -78,5 +79,6 @@ fn bad_entry(key: &LockKey, bound: &'static str) -> AcquireError {
 const TWO_MODES: &str =
     "a set must not have one key in two modes or with two limits, which could wait for itself";
 
-/// The set may wait for each lock, and holds the earlier ones meanwhile.
+/// The most keys in one set. It is limited because the set may wait for each lock, and holds the
+/// earlier ones meanwhile.
 const MAX_LOCKS: usize = 1024;

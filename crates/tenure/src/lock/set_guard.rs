@@ -38,7 +38,7 @@ pub struct LockSetGuard {
 
 /// A held lock of a set.
 struct Member {
-    /// Where its key is among the locks that the user gave.
+    /// The indices of this member's key among the locks that the user gave.
     positions: Vec<usize>,
     lock: Lock,
     guard: LockGuard,
@@ -56,13 +56,14 @@ impl LockSetGuard {
 
     pub(super) fn push(&mut self, entry: &Entry, guard: LockGuard) {
         guard.cell().join(&self.group);
-        // The request had the entry's `max_stall` instead.
+        // Restore the user's `max_hold` for the message of a loss. The request had the entry's
+        // `max_stall` instead.
         guard.cell().set_max_hold(entry.lock.options.max_hold);
         let positions = entry.positions.clone();
         self.members.push(Member { positions, lock: entry.lock.clone(), guard });
     }
 
-    /// The set has all its locks, so their holds begin.
+    /// Starts the minimum and maximum holds, once the set has all its locks.
     pub(super) fn complete(mut self) -> Self {
         for Member { lock, guard, .. } in &self.members {
             lock.begin_min_hold(guard);
@@ -119,7 +120,8 @@ impl LockSetGuard {
     ///
     /// The [`Loss`] of one of the locks.
     pub fn ensure_held(&self) -> Result<(), Loss> {
-        // In a forked child all leases are lost, and nothing reports that.
+        // Check one guard directly: in a forked child all leases are lost, and nothing reports that
+        // to the group.
         self.guards().next().map_or(Ok(()), LockGuard::ensure_held)?;
         self.group.ensure_held(|| self.earliest_deadline())
     }
@@ -202,8 +204,8 @@ impl LockSetGuard {
     }
 }
 
-/// The only guard whose key is `name` without its prefix, or else the one whose whole key is. Each
-/// item has the key, the length of its prefix, and the guard.
+/// Finds a guard by name: the only one whose key is `name` after its prefix, or else the one whose
+/// whole key is `name`. Each item has the key, the length of its prefix, and the guard.
 pub(super) fn with_name<'a, G>(
     mut guards: impl Iterator<Item = (&'a LockKey, usize, G)> + Clone,
     name: &[u8],

@@ -103,7 +103,7 @@ macro_rules! setters {
             self.map_options(|options| options.label(label.clone()))
         }
 
-        /// Sets whether force destroys values that no lock library writes: see
+        /// Sets whether `steal` and `force_release` destroy values that no lock library writes: see
         /// [`LockOptions::overwrite_data`](crate::LockOptions::overwrite_data).
         #[must_use]
         pub fn overwrite_data(self, anything: bool) -> Self {

@@ -11,7 +11,7 @@ use crate::{
     platform::random,
 };
 
-/// What is left of a wait, and the pauses before it begins again.
+/// The time budget of a wait that spans several acquisitions, and the backoff between them.
 pub(super) struct WaitBudget {
     began: Timestamp,
     wait: Wait,
@@ -42,7 +42,8 @@ impl WaitBudget {
         clock::now() >= self.deadline
     }
 
-    /// The deadline for answers. As for a single lock, a wait of zero does not shorten their time.
+    /// Returns the deadline for the servers' answers, if the wait has one. As for a single lock, a
+    /// wait of zero does not shorten the time for an answer.
     pub(super) fn answer_by(&self) -> Option<Timestamp> {
         match self.wait {
             Wait::Within(longest) if !longest.is_zero() => Some(self.deadline),
@@ -50,7 +51,7 @@ impl WaitBudget {
         }
     }
 
-    /// Whether the error is that of an outage, and the wait has time left.
+    /// Whether to try again after `error`: it is due to an outage, and the wait has time left.
     pub(super) fn outlasts(&self, error: &AcquireError) -> bool {
         is_outage(error) && !self.is_over()
     }
@@ -79,5 +80,6 @@ pub(super) async fn sleep_until(engine: &Engine, until: Timestamp) {
 
 const MIN_PAUSE: Duration = Duration::from_millis(20);
 
-/// Short enough that a leader is found soon after an outage.
+/// The longest pause between two tries: short enough that an election finds a leader soon after an
+/// outage.
 const MAX_PAUSE: Duration = Duration::from_secs(1);

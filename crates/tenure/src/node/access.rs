@@ -21,7 +21,7 @@ impl OpenedNode {
 /// What a listing or `doctor` may use on the engine's thread, where the nodes live.
 #[derive(Debug)]
 pub(crate) struct NodeAccess {
-    /// In the order of their addresses.
+    /// The client's nodes, in the order of their addresses.
     pub(crate) nodes: Vec<OpenedNode>,
     pub(crate) timers: Rc<Timers>,
 }

@@ -1,7 +1,8 @@
 //! Requests for many locks: in one script where a node can take that, else in one for each lock.
 //!
 //! Renewals and polls come due together, so their caller asks for many at once, at any kind of
-//! node. Acquisitions and releases come one by one, and a link joins those that it finds queued.
+//! node. Acquisitions and releases come one by one, and the connection to a server batches those
+//! that it finds queued.
 
 use std::{cell::Cell, rc::Rc};
 
@@ -23,7 +24,7 @@ impl Sharding {
         self.0.get()
     }
 
-    /// Records that the node has shards. That never ends.
+    /// Records that the node has shards. This is never reset.
     pub(super) fn discover(&self) {
         self.0.set(true);
     }
@@ -36,7 +37,8 @@ pub(crate) trait Batch: 'static {
 
     fn lock(item: &Self::Item) -> &LockKey;
 
-    /// Whether a server that does not have the item's lock could give this answer.
+    /// Whether this answer is a denial that a server could also give merely because the item's lock
+    /// is on another server.
     fn denies(answer: &Self::Answer) -> bool;
 
     /// Asks for these items in one script, which is queued when this returns. There is one answer
@@ -46,12 +48,13 @@ pub(crate) trait Batch: 'static {
         items: &[Self::Item],
     ) -> impl Future<Output = Result<Vec<Self::Answer>, NodeError>> + use<Self>;
 
-    /// Gets the final answer for one item.
+    /// Handles the final answer for one item.
     fn answered(&self, item: Self::Item, answer: Result<Self::Answer, NodeError>);
 }
 
-/// Asks for all items. No item fails because of the others: it is asked for without them before a
-/// refusal or a denial counts.
+/// Sends the request for all items, in one script where possible. No item fails because of the
+/// others: if they may have caused its refusal or denial, the request is repeated for that item's
+/// lock alone.
 ///
 /// Scripts for single locks continue after this has returned, so a server that hangs delays only
 /// its own locks.
@@ -83,8 +86,8 @@ pub(crate) async fn ask<B: Batch>(node: Rc<dyn Node>, batch: B, items: Vec<B::It
     ask_for_each_lock(&batch, doubted, Some(&node));
 }
 
-/// Sends one script for each run of items with the same lock. `denied_by` has denied them in a
-/// larger script.
+/// Sends one script for each run of items with the same lock. `denied_by` is the node that has
+/// denied these items in a larger script, if any. If it now accepts one, it is marked as sharded.
 fn ask_for_each_lock<B: Batch>(
     batch: &Rc<B>,
     items: Vec<B::Item>,
@@ -120,12 +123,13 @@ fn ask_for_each_lock<B: Batch>(
     }
 }
 
-/// The rule for every refused batch, also for those that a link forms: if this is true, each lock
-/// is asked for alone. Otherwise the error is the answer for all.
+/// Whether the error of a batch may concern only some of its locks. If so, each lock is asked for
+/// alone; otherwise the error is the answer for all. This rule also covers the batches that a
+/// connection forms.
 ///
-/// The user may lack one of the keys, the keys may be in several slots or on their way to another
-/// server, or a proxy may not reach the server of the first. A script of its own may also be sent
-/// in another form.
+/// The user may lack permission for one of the keys, the keys may be in several slots or on their
+/// way to another server, or a proxy may not reach the server of the first key. A script for a
+/// single lock may also be sent in another form.
 pub(super) fn may_concern_some(error: &NodeError) -> bool {
     use NodeErrorKind as Kind;
     matches!(

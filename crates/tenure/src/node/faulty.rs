@@ -14,12 +14,12 @@ use crate::{
     error::{NodeError, NodeErrorKind},
 };
 
-/// What becomes of requests.
+/// A simulated failure, which affects all requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fault {
-    /// They are lost, so there is no answer.
+    /// Requests are lost, so there is no answer.
     Stalled,
-    /// They are refused with an error of this kind.
+    /// Requests are refused with an error of this kind.
     Refused(NodeErrorKind),
 }
 
@@ -47,7 +47,7 @@ impl FaultyNode {
         OpenedNode::of(Rc::new(Self { node, backend, timers: Rc::clone(timers) }))
     }
 
-    /// The answer to a request, if there is a fault.
+    /// Returns the failing answer to a request, if a fault is set.
     fn failure<T>(&self, limit: Duration) -> Option<Pending<T>> {
         let fault = FAULT.get()?;
         let name = Arc::clone(self.node.name());

@@ -46,8 +46,8 @@ pub(crate) fn field<'a>(info: &'a str, name: &str) -> Option<&'a str> {
 }
 
 impl ServerInstance {
-    /// The instance that a new connection has met, given the one before. Without a `run_id`, each
-    /// connection counts as a new instance.
+    /// Returns the instance that a new connection has reached: `before`, if the `run_id` is
+    /// unchanged. Without a `run_id`, each connection counts as a new instance.
     pub(crate) fn met(info: &ServerInfo, before: Option<&Rc<Self>>) -> Rc<Self> {
         match before {
             Some(instance) if info.id.is_some() && info.id == instance.id => Rc::clone(instance),

@@ -13,17 +13,18 @@ use tenure_core::{LockKey, Timestamp};
 use super::{ReleaseListener, ServerInstance, Watch, Watched};
 use crate::{error::NodeError, report::Level};
 
-/// What a link offers, once it was tried.
+/// The pending answer to `Link::level`: which features the server offers.
 pub(crate) type PendingLevel = Pin<Box<dyn Future<Output = Option<Level>>>>;
 
 /// Which keys a script may use together at a server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum KeySpace {
-    /// Any: the server has all keys.
+    /// Any keys, since the server has all of them.
     Whole,
-    /// Those of one slot of a cluster.
+    /// The keys of one cluster slot.
     Slots,
-    /// Those with one hash tag. A proxy might run the script where another key does not belong.
+    /// The keys with one hash tag. A proxy might run the script on a server where another key does
+    /// not belong.
     MayBeSharded,
 }
 
@@ -38,18 +39,19 @@ pub(crate) type Reach = Pin<Box<dyn Future<Output = ()>>>;
 pub(crate) struct Backlog {
     /// How much longer than usual the last answer has taken, or the next one is taking.
     pub(crate) delay: Duration,
-    /// A command that was written after a late answer was answered late, too.
+    /// Whether the delay persists: a command that was written after a late answer was answered
+    /// late, too.
     pub(crate) is_lasting: bool,
-    /// Answers have stayed equally late although callers have paused, as on a longer route.
+    /// Whether answers have stayed equally late although callers have paused, as on a longer route.
     pub(crate) is_steady: bool,
-    /// There is no connection, or the next answer is much later than the last one was.
+    /// Whether there is no connection, or the next answer is much later than the last one was.
     pub(crate) is_silent: bool,
     /// When a [measurement](Link::measure_backlog) last found the lock free.
     pub(crate) free_at: Option<Timestamp>,
 }
 
 impl Backlog {
-    /// More than the jitter of a healthy network.
+    /// The delay above which an answer counts as late. It exceeds the jitter of a healthy network.
     pub(crate) const LONG_DELAY: Duration = Duration::from_millis(125);
 
     pub(crate) fn is_long(self) -> bool {
@@ -57,7 +59,8 @@ impl Backlog {
     }
 }
 
-/// The way to the server that has a lock. The defaults suit a table that is always at hand.
+/// The connection to the server that has a lock. The default methods suit a local table, in memory
+/// or in a file.
 ///
 /// The server of a lock may change, so nobody keeps a link for longer than one step.
 pub(crate) trait Link: fmt::Debug {
@@ -79,14 +82,14 @@ pub(crate) trait Link: fmt::Debug {
         Watched::Never
     }
 
-    /// Tries what the server offers to locks, by scripts of a user that may use this key; `None`
-    /// when that is not known in time, or there is no server.
+    /// Probes which features the server offers, by scripts on a key that the user may access.
+    /// Yields `None` if that is not known in time, or there is no server.
     fn level(self: Rc<Self>, _key: Option<LockKey>, _limit: Duration) -> PendingLevel {
         Box::pin(ready(None))
     }
 
-    /// Finds out which keys the server of this lock has, by the same signs that permit batches;
-    /// `None` when that is not known in time, or there is no server.
+    /// Finds out which keys a script may use together at this lock's server, by the same signs that
+    /// permit batches. Yields `None` if that is not known in time, or there is no server.
     fn key_space(self: Rc<Self>, _key: LockKey, _limit: Duration) -> PendingKeySpace {
         Box::pin(ready(None))
     }

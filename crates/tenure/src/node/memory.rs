@@ -39,8 +39,8 @@ struct Subscriber {
 }
 
 impl Subscriber {
-    /// If the client has just ended, its waiter is skipped after its grant, as on a
-    /// server.
+    /// Sends a notification to the client. If the client has just ended, the notification is lost,
+    /// and its waiter is skipped after its grant, as on a server.
     fn notify(&self, notification: Notification) {
         if let Some(work) = &self.work {
             work.expect();
@@ -211,8 +211,8 @@ impl Link for MemoryNode {
 /// The named tables that a client has open.
 static SHARED: Mutex<BTreeMap<String, Weak<Mutex<SharedTable>>>> = Mutex::new(BTreeMap::new());
 
-/// Ignores poisoning: each op is a single call, so a panic elsewhere cannot leave a half-made
-/// change.
+/// Locks the mutex, and ignores poisoning: each op is a single call, so a panic elsewhere cannot
+/// leave a half-made change.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

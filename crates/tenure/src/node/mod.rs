@@ -61,7 +61,8 @@ pub(crate) type PendingReply = Pending<Reply>;
 /// The pending answer to a guarded read or commit.
 pub(crate) type PendingData = Pending<DataReply>;
 
-/// Called after locks have come to another server or connection, with a test for their keys.
+/// A callback for when locks have moved to another server or connection. Its argument tells whether
+/// a given key is affected.
 pub(crate) type OnMove = Box<dyn Fn(&dyn Fn(&LockKey) -> bool)>;
 
 /// One vote: it carries out ops, each at the server that has the op's lock. Used by the engine's
@@ -70,12 +71,12 @@ pub(crate) trait Node: fmt::Debug {
     /// The name in errors and logs: the address without user and password.
     fn name(&self) -> &Arc<str>;
 
-    /// Whether it is an embedded store.
+    /// Whether the node is an embedded store.
     fn is_store(&self) -> bool {
         false
     }
 
-    /// Whether it is a server, which other libraries can use, too.
+    /// Whether the node is a server, which other libraries can use, too.
     fn is_server(&self) -> bool {
         false
     }
@@ -105,7 +106,8 @@ pub(crate) trait Node: fmt::Debug {
         Box::pin(ready(Err(NodeError::new(self.name(), NodeErrorKind::UnknownCommand))))
     }
 
-    /// The link to the server that has this lock now, or without a lock to any of its servers.
+    /// Returns the link to the server that has this lock now. Without a key, returns the link to
+    /// any of the node's servers.
     fn link(self: Rc<Self>, key: Option<&LockKey>) -> Rc<dyn Link>;
 
     /// The name of the server that has this lock now, as far as the node knows; `None` if it knows
@@ -114,7 +116,8 @@ pub(crate) trait Node: fmt::Debug {
         None
     }
 
-    /// `None` if all locks are certainly in one place.
+    /// What is known about whether the node spreads its keys over several servers. `None` if it
+    /// certainly does not.
     fn sharding(&self) -> Option<&Sharding> {
         None
     }
@@ -124,8 +127,8 @@ pub(crate) trait Node: fmt::Debug {
         false
     }
 
-    /// The caller keeps the result for as long as it holds a lease or acquires one. Meanwhile the
-    /// node follows failovers, and replaces a connection that has ended.
+    /// Returns a guard that the caller keeps for as long as it holds a lease or acquires one.
+    /// Meanwhile the node follows failovers, and replaces a connection that has ended.
     fn in_use(&self) -> InUse {
         InUse::default()
     }
@@ -133,7 +136,7 @@ pub(crate) trait Node: fmt::Debug {
     /// Sets what to call after a failover, a migration or a reconnection.
     fn on_move(&self, _callback: OnMove) {}
 
-    /// How often locks have come to another server. A reconnection does not count.
+    /// How often locks have moved to another server. A reconnection does not count.
     fn moves(&self) -> u64 {
         0
     }
@@ -142,7 +145,8 @@ pub(crate) trait Node: fmt::Debug {
     /// before a release can make the server discard it.
     fn is_drained(&self) -> bool;
 
-    /// Translates the node's error for one of several keys in a request.
+    /// Converts the error text that the node has returned for one of several keys in a request into
+    /// a `NodeError`.
     fn refusal(&self, error_text: &str) -> NodeError {
         NodeError::new(self.name(), NodeErrorKind::Refused).with_source(error_text)
     }
@@ -155,11 +159,11 @@ pub(crate) type PendingPlainConnections =
 /// Which primaries have the locks of a node.
 #[derive(Debug)]
 pub(crate) enum Layout {
-    /// What the address itself leads to.
+    /// The server at the address itself.
     Address,
-    /// The one that sentinels name.
+    /// The primary that sentinels name.
     Primary(HostPort),
-    /// Those of a cluster.
+    /// The primaries of a cluster.
     Shards(SlotMap),
 }
 
@@ -178,17 +182,18 @@ pub(crate) trait Backend: fmt::Debug {
         Box::pin(ready(Vec::new()))
     }
 
-    /// The same for each sentinel in the address.
+    /// Opens a connection for plain commands to each sentinel in the address.
     fn sentinels(self: Rc<Self>) -> PendingPlainConnections {
         Box::pin(ready(Vec::new()))
     }
 
-    /// The same for these replicas.
+    /// Opens a connection for plain commands to each of these replicas.
     fn replicas_at(self: Rc<Self>, _replicas: Vec<HostPort>) -> PendingPlainConnections {
         Box::pin(ready(Vec::new()))
     }
 
-    /// The same for these sentinels, which other sentinels know.
+    /// Opens a connection for plain commands to each of these sentinels, which other sentinels have
+    /// named.
     fn sentinels_at(self: Rc<Self>, _sentinels: Vec<HostPort>) -> PendingPlainConnections {
         Box::pin(ready(Vec::new()))
     }
@@ -204,8 +209,8 @@ pub(crate) trait Backend: fmt::Debug {
     }
 }
 
-/// Opens the node at an address. Sends nothing. `work` counts the engine's work, for tables in
-/// memory. `is_vote`: it is one of several nodes.
+/// Opens the node at an address, without sending anything. `work` counts the engine's work, for
+/// tables in memory. `is_vote` says whether the node is a member of a quorum.
 pub(crate) fn open(
     address: &Address,
     timers: &Rc<Timers>,

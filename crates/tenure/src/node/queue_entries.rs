@@ -14,13 +14,13 @@ pub(super) struct QueueEntries(SmallVec<[(Entry, Presence); 1]>);
 /// Whether an entry is in the queue, from the least likely to the most.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Presence {
-    /// The server has refused it, or a later request has removed it.
+    /// The server has refused the entry, or a later request has removed it.
     Absent,
-    /// Only one request had it, and that has not been refused so far.
+    /// Only one request has carried the entry, and has not been refused so far.
     Requested,
-    /// A request with an unknown outcome had it.
+    /// A request with an unknown outcome has carried the entry.
     Possible,
-    /// The server has answered that the waiter is queued with it.
+    /// The server has answered that the waiter is queued with the entry.
     Confirmed,
 }
 
@@ -29,8 +29,8 @@ impl QueueEntries {
         self.0.last().map(|(entry, _)| entry)
     }
 
-    /// All of them, even the absent ones: a late request, or a replica that has missed the removal,
-    /// can bring one back.
+    /// Returns all entries, even the absent ones: a late request, or a replica that has missed the
+    /// removal, can bring one back.
     pub(super) fn all(&self) -> Vec<Entry> {
         self.0.iter().map(|(entry, _)| entry.clone()).collect()
     }
@@ -67,7 +67,8 @@ impl QueueEntries {
         }
     }
 
-    /// Records that the server has queued the waiter at this place.
+    /// Records that the server has queued the waiter with the request's entry, and has removed the
+    /// previous entry that the request named.
     pub(super) fn record_queued(&mut self, waiter_info: &WaiterInfo) {
         for (entry, presence) in &mut self.0 {
             if *entry == waiter_info.entry {
@@ -79,8 +80,9 @@ impl QueueEntries {
     }
 }
 
-/// Far fewer connections break in the minute in which their last commands may still arrive. An
-/// older entry that is still in the queue has no subscriber, so the server removes it when found.
+/// The most entries remembered for one waiter. Far fewer connections break in the minute in which
+/// their last commands may still arrive. An older entry that is still in the queue has no
+/// subscriber, so the server removes it when found.
 const MAX_ENTRIES: usize = 64;
 
 #[cfg(test)]

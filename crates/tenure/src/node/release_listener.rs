@@ -16,7 +16,7 @@ use tokio::sync::Notify;
 pub(crate) struct ReleaseListener {
     channel: Channel,
     notify: Notify,
-    /// A node has reported too many listeners.
+    /// Whether a node has reported that more than `MAX_CLIENTS` clients listen for this lock.
     is_crowded: Cell<bool>,
 }
 
@@ -29,7 +29,8 @@ impl ReleaseListener {
         })
     }
 
-    /// Waits for a notification, or for the news of a crowd. Several since the last call count as one.
+    /// Waits for a release, or for the report that too many clients listen. Several notifications
+    /// since the last call count as one.
     pub(crate) async fn notified(&self) {
         self.notify.notified().await;
     }
@@ -76,7 +77,8 @@ impl ReleaseListeners {
         }
     }
 
-    /// Records how many clients listened to this channel when this one had subscribed.
+    /// Tells the channel's listeners if too many clients listen. `clients` is the number of the
+    /// channel's subscribers just after this client subscribed.
     pub(super) fn record_count(&self, channel: &Channel, clients: u64) {
         if clients <= MAX_CLIENTS {
             return;
@@ -88,8 +90,9 @@ impl ReleaseListeners {
     }
 }
 
-/// So many clients are a millisecond apart in the shortest jitter window. More would hardly shorten
-/// the time for which the lock is free, and would split the votes.
+/// The most clients that should listen for one lock's releases. This many clients retry about a
+/// millisecond apart in the shortest jitter window. More would hardly shorten the time for which
+/// the lock is free, and would split the votes.
 const MAX_CLIENTS: u64 = 8;
 
 #[cfg(test)]

@@ -11,7 +11,7 @@ pub(crate) type PendingRead<T> = Pin<Box<dyn Future<Output = Result<T, NodeError
 
 /// A table in memory or in a file. Each call holds it only briefly.
 pub(crate) trait Rows {
-    /// The keys of some rows from this key on. Rows with only a fencing token are left out.
+    /// Returns one page of keys, from `first` on. Rows with only a fencing token are left out.
     fn keys_from(&self, first: Vec<u8>) -> PendingRead<KeyPage>;
 
     /// The state of these locks, in the same order.
@@ -27,6 +27,6 @@ pub(crate) struct KeyPage {
 }
 
 impl KeyPage {
-    /// The rows of a table that one page covers.
+    /// The number of a table's rows that one page covers.
     pub(crate) const ROWS: usize = 256;
 }

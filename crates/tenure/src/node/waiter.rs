@@ -1,4 +1,4 @@
-//! Waiters on a node: how they are notified, and their places in queues.
+//! Waiters on a node: how they are notified, and their entries in queues.
 
 use std::{
     cell::{Cell, RefCell},
@@ -22,7 +22,9 @@ pub(crate) enum WaiterEvent {
     Acquire,
     /// The lock was handed to the waiter, with this fencing token.
     Granted(FencingToken),
-    /// The lock was handed to another waiter, and this one becomes the successor watch.
+    /// The lock was handed to another waiter, or left free for other libraries if `granted` is
+    /// `Channel::nobody`. This waiter becomes the successor watch: it checks the lock when that
+    /// turn ends, in case nobody has taken the lock up.
     SuccessorWatch { grant_ttl_ms: u64, granted: Channel },
 }
 
@@ -36,14 +38,14 @@ impl WaiterEvent {
     }
 }
 
-/// A waiting acquisition with its token.
+/// An acquisition that waits for a lock, with its lock token.
 #[derive(Debug)]
 pub(crate) struct QueueWaiter {
     token: Token,
     grant_ttl: Ttl,
     entries: RefCell<QueueEntries>,
-    /// A connection ended before it answered a request with this token, so the request may still be
-    /// executed.
+    /// Whether a connection has ended before it answered a request with this lock token, so that
+    /// the request may still be executed.
     ambiguous: Cell<bool>,
     /// What the latest reply proves about a hand-over. `None` during an attempt.
     pub(crate) proof: Cell<Option<GrantProof>>,
@@ -52,7 +54,7 @@ pub(crate) struct QueueWaiter {
 }
 
 impl QueueWaiter {
-    /// Creates a waiter that asks hand-overs for this TTL.
+    /// Creates a waiter. If the lock is handed over to it, the grant gets `grant_ttl`.
     pub(crate) fn new(token: Token, grant_ttl: Ttl) -> Rc<Self> {
         Rc::new(Self {
             token,
@@ -65,7 +67,8 @@ impl QueueWaiter {
         })
     }
 
-    /// The waiter's place, for a request over the connection that listens to `channel`.
+    /// Returns what the waiter sends to join the queue, in a request over the connection that
+    /// listens to `channel`.
     pub(super) fn info_on(&self, channel: Channel, context: &RetryContext) -> WaiterInfo {
         let entry = Entry { channel, grant_ttl: self.grant_ttl };
         let previous = self.entries.borrow().to_replace(&entry).cloned();
@@ -77,14 +80,15 @@ impl QueueWaiter {
     fn record_entry(&self, entry: Entry) {
         let mut entries = self.entries.borrow_mut();
         if entries.current() != Some(&entry) {
-            // A grant on the last channel may be that of a replaced primary. If it is real, this
-            // request finds it.
+            // Discard a grant that came on the previous channel, since it may be from a replaced
+            // primary. If the grant is real, this request finds it.
             self.event.borrow_mut().take_if(|event| matches!(event, WaiterEvent::Granted(_)));
         }
         entries.record_sent(entry);
     }
 
-    /// Records that the server has certainly not carried out the last request that had a place.
+    /// Records that the server has certainly not carried out the waiter's last request to join the
+    /// queue.
     pub(super) fn record_refused(&self) {
         self.entries.borrow_mut().record_refused();
     }
@@ -108,24 +112,25 @@ impl QueueWaiter {
         self.entries.borrow().current().is_some()
     }
 
-    /// Whether the server has certainly carried out none of its requests with a place.
+    /// Whether the server has certainly carried out none of this waiter's requests to join the
+    /// queue.
     pub(crate) fn was_only_refused(&self) -> bool {
         !self.ambiguous.get() && self.entries.borrow().were_all_refused()
     }
 
-    /// What a node may have of the waiter, so that its release can remove it.
+    /// Returns what the waiter may have left on a node, so that its release can clean that up.
     pub(crate) fn cleanup(&self) -> PendingCleanup {
         PendingCleanup { entries: self.entries.borrow().all(), ambiguous: self.ambiguous.get() }
     }
 
-    /// The same for a waiter that holds the lock. A grant removes its entry from the queue, so only
-    /// late commands matter. But if it `has_queued`, its release names the entry, which tells the
-    /// node that the other waiters of this connection belong to a client that runs.
+    /// Like `cleanup`, for a waiter that holds the lock. A grant removes its entry from the queue,
+    /// so only late commands matter. But if it `has_queued`, its release names the entry, which
+    /// tells the node that the other waiters of this connection belong to a running client.
     pub(crate) fn cleanup_as_holder(&self, has_queued: bool) -> PendingCleanup {
         if self.ambiguous.get() || has_queued { self.cleanup() } else { PendingCleanup::default() }
     }
 
-    /// The TTL that its entry asks for.
+    /// The TTL that a hand-over to this waiter gets.
     pub(crate) fn grant_ttl(&self) -> Ttl {
         self.grant_ttl
     }
@@ -159,7 +164,8 @@ impl QueueWaiter {
         self.entries.borrow().current().map(|entry| entry.channel.clone())
     }
 
-    /// Notifies the waiter. Of two events, the one that requires more remains.
+    /// Notifies the waiter. If an earlier event is still unread, the one with the higher `rank` is
+    /// kept.
     pub(crate) fn notify(&self, event: WaiterEvent) {
         let mut slot = self.event.borrow_mut();
         if slot.as_ref().is_none_or(|earlier| earlier.rank() <= event.rank()) {
@@ -169,12 +175,12 @@ impl QueueWaiter {
     }
 }
 
-/// What a node may have for a token, apart from the lock itself.
+/// What a release must clean up for a lock token, apart from the lock itself.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PendingCleanup {
     /// The token's possible entries in the queue.
     pub(crate) entries: Vec<Entry>,
-    /// A late command with this token may still arrive, and must then do nothing.
+    /// Whether a late command with this lock token may still arrive, and must then do nothing.
     pub(crate) ambiguous: bool,
 }
 
@@ -182,7 +188,7 @@ pub(crate) struct PendingCleanup {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RetryContext {
     pub(crate) ticket: Option<Ticket>,
-    /// Without a ticket: how long before now the waiter belongs in the queue.
+    /// For a waiter without a ticket: how far to backdate its position in the queue.
     pub(crate) backdate: Option<Duration>,
     pub(crate) suspect: Option<Channel>,
 }
@@ -196,7 +202,7 @@ pub(super) struct Waiters {
 }
 
 impl Waiters {
-    /// Notifies this waiter from now on, until it is dropped.
+    /// Registers the waiter for notifications, until it is dropped.
     pub(super) fn add(&self, waiter: &Rc<QueueWaiter>) {
         let mut by_token = self.by_token.borrow_mut();
         if by_token.len() >= self.sweep_at.get().max(MIN_SWEEP) {
@@ -206,7 +212,8 @@ impl Waiters {
         by_token.entry(waiter.token.clone()).or_insert_with(|| Rc::downgrade(waiter));
     }
 
-    /// Adds the waiter, and puts its place into the op. For nodes whose channel never changes.
+    /// Registers the waiter, and adds to the op what it needs to join the queue. For nodes whose
+    /// channel never changes.
     pub(super) fn add_waiter_info(
         &self,
         op: &mut Op,
@@ -233,8 +240,8 @@ impl Waiters {
         let channel = wake.to().clone();
         let (token, event) = match wake {
             Notification::Grant { token, fencing_token, .. } => {
-                // No proof covers the first fencing token, so the waiter confirms a grant without
-                // one.
+                // If the message has no fencing token, use 1. No `GrantProof` covers that value, so
+                // the waiter confirms the grant with the node.
                 let fencing_token = fencing_token.or(FencingToken::new(1));
                 (token, fencing_token.map_or(WaiterEvent::Acquire, WaiterEvent::Granted))
             }
@@ -243,7 +250,8 @@ impl Waiters {
             }
             Notification::Free { to } => return self.listeners.notify(to.as_bytes()),
         };
-        // A waiter that has moved on may still be in the queue of a replaced primary.
+        // Ignore a message on an earlier channel: the waiter may still be in the queue of a
+        // replaced primary.
         if let Some(waiter) = self.get(&token)
             && waiter.channel() == Some(channel)
         {
@@ -251,7 +259,7 @@ impl Waiters {
         }
     }
 
-    /// Has the waiter with this token acquire now.
+    /// Wakes the waiter with this lock token, so that it tries to acquire the lock now.
     pub(super) fn wake(&self, token: &str) {
         if let Some(waiter) = self.get(token) {
             waiter.notify(WaiterEvent::Acquire);
@@ -285,7 +293,7 @@ impl Waiters {
     fn wake_those(&self, is_chosen: impl Fn(&Rc<QueueWaiter>) -> bool) {
         let mut waiters: Vec<_> =
             self.by_token.borrow().values().filter_map(Weak::upgrade).filter(is_chosen).collect();
-        // So that a simulation wakes them in the same order each time.
+        // Sort the waiters, so that a simulation wakes them in the same order each time.
         waiters.sort_unstable_by(|one, other| one.token.as_str().cmp(other.token.as_str()));
         for waiter in waiters {
             waiter.notify(WaiterEvent::Acquire);
@@ -293,7 +301,8 @@ impl Waiters {
     }
 }
 
-/// With fewer waiters a sweep is not worthwhile.
+/// The fewest registered waiters at which dropped ones are swept out. With fewer, a sweep is not
+/// worthwhile.
 const MIN_SWEEP: usize = 256;
 
 #[cfg(test)]

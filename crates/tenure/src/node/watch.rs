@@ -33,8 +33,8 @@ pub(crate) enum Awaited {
     Loss(Token),
     /// The key no longer exists. Its holder also changes it at each renewal.
     Release,
-    /// The same for a holder of another library. Another client of it may take the lock at once, so
-    /// any change counts, and the key is not read first.
+    /// A holder that uses another library has released the lock. Another client of that library may
+    /// take it at once, so any change counts, and the key is not read first.
     ForeignRelease,
     /// Any change.
     Change,
@@ -60,7 +60,8 @@ impl Watch {
         &self.key
     }
 
-    /// Whether a waiter relies on it. A holder renews its lease in any case.
+    /// Whether a waiter relies on this watch instead of polling. A holder renews its lease in any
+    /// case.
     pub(super) fn replaces_polls(&self) -> bool {
         !matches!(self.awaited, Awaited::Loss(_))
     }
@@ -164,7 +165,8 @@ impl Watches {
         alive.iter().filter(|watch| watch.is_settled_by(value)).for_each(|watch| watch.notify());
     }
 
-    /// Collected first, since a callback may add a watch.
+    /// Returns the live watches of a key. They are collected before any is notified, since a
+    /// callback may add a watch.
     fn alive(&self, key: &[u8]) -> Vec<Rc<Watch>> {
         self.0.borrow().get(key).into_iter().flatten().filter_map(Weak::upgrade).collect()
     }
@@ -174,8 +176,8 @@ impl Watches {
     }
 }
 
-/// The server remembers each watched key, and looks it up again after each renewal. That would be
-/// too much with 100 000 of our leases.
+/// The most keys that are watched at once. The server remembers each watched key, and looks it up
+/// again after each renewal, which would be too much with 100 000 leases.
 const MAX: usize = 1_000;
 
 #[cfg(test)]

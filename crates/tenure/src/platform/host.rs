@@ -13,7 +13,7 @@ use tokio::io::ReadBuf;
 
 /// What an engine needs from the operating system.
 pub trait Host {
-    /// The default label of its holders.
+    /// The host's name, which is the default label of its holders.
     fn name(&self) -> &str;
 
     /// The lease clock.

@@ -2,7 +2,7 @@
 
 use super::process_mark;
 
-/// Identifies the process that created it.
+/// Identifies a process, so that a forked child can tell that it is not its parent.
 ///
 /// The process id does not distinguish a child from its parent, since a child in its own PID
 /// namespace may have the same one. On Linux the kernel wipes a marked page in every child, however

@@ -12,7 +12,7 @@ thread_local! {
 struct Drawn {
     numbers: [u128; 16],
     left: usize,
-    /// The thread that forks has the same numbers in the child.
+    /// The process that drew the numbers. A forked child inherits them, and must draw its own.
     by: Option<Process>,
 }
 

@@ -7,11 +7,13 @@ mod query;
 
 use self::query::Query;
 
-/// The text within a pair of quotes, which `docker --env-file` and `set` of Windows do not remove.
+/// Strips a pair of surrounding quotes, which `docker --env-file` and Windows' `set` leave in a
+/// value.
 pub(super) fn unquoted(text: &str) -> &str {
     let within = |quote: char| {
         let inner = text.strip_prefix(quote)?.strip_suffix(quote)?;
-        // Otherwise these are the quotes of the first and the last address in a list.
+        // With a further quote inside, the outer ones belong to the first and the last address of a
+        // list.
         (!inner.contains(quote)).then_some(inner)
     };
     QUOTES.into_iter().find_map(within).unwrap_or(text)
@@ -19,7 +21,7 @@ pub(super) fn unquoted(text: &str) -> &str {
 
 pub(super) const QUOTES: [char; 2] = ['"', '\''];
 
-/// One address in our form: its scheme, and what follows the `://`.
+/// Translates one address into tenure's own syntax. Returns its scheme, and what follows the `://`.
 ///
 /// # Errors
 ///
@@ -54,8 +56,8 @@ pub(super) fn translate(address: &str) -> Result<(String, String), String> {
     Ok((format!("{product}{tls}{kind}"), format!("{place}{query}")))
 }
 
-/// The port is required, so that a mistyped word is not looked up as a host. A list passes, since
-/// the parser has the better advice for it.
+/// Whether the text looks like `host:port`. The port is required, so that a mistyped word is not
+/// looked up as a host. A list of hosts passes too, since the parser has the better advice for it.
 fn is_host_and_port(text: &str) -> bool {
     let Some((host, port)) = text.rsplit_once(':') else { return false };
     let is_of_host = |c: char| c.is_alphanumeric() || "-._[]:%,".contains(c);
@@ -64,7 +66,8 @@ fn is_host_and_port(text: &str) -> bool {
     is_port && !is_scheme && host.chars().all(is_of_host)
 }
 
-/// Schemes that have lost their slashes. `redis` and `valkey` are common names of containers.
+/// Words that are taken for a scheme without its slashes, and not for a host. `redis` and `valkey`
+/// are left out, since they are common names of containers.
 const NO_HOSTS: [&str; 6] = ["file", "local", "memory", "rediss", "unix", "valkeys"];
 
 const NO_SCHEME: &str = "it does not start with `scheme://`, and is not `host:port`; write \

@@ -7,32 +7,34 @@ use crate::address::settings::{self, INSECURE, names_file, pairs};
 /// The settings of one address, with our names.
 #[derive(Default)]
 pub(super) struct Query {
-    /// Each is `name=value`.
+    /// The settings to pass on to the parser, each as `name=value`.
     kept: Vec<String>,
-    /// What `ssl` says.
+    /// Whether the setting `ssl` or `tls` asks for encryption; `None` if neither is given.
     encrypts: Option<bool>,
     /// Whether to verify the server's certificate, and the setting that says so.
     verifies: Option<(bool, &'static str)>,
-    /// Python's `ssl` demands this of those who turn verification off.
+    /// Whether `ssl_check_hostname` is off. Python's `ssl` demands that of anyone who turns
+    /// verification off.
     ignores_host_name: bool,
 }
 
 /// What a setting of another client means here.
 #[derive(Clone, Copy)]
 enum Meaning {
-    /// The same as this setting of ours.
+    /// An alias of tenure's setting with this name.
     Ours(&'static str),
     Encrypts,
     SkipsVerification,
-    /// The `ssl.CERT_…` of Python.
+    /// `ssl_cert_reqs`, whose values are Python's `ssl.CERT_…` constants.
     CertificateRequirement,
     ChecksHostName,
-    /// Ignoring it would lock another key than the user's other clients do.
+    /// A key prefix, which is refused: ignoring it would lock another key than the user's other
+    /// clients do.
     Prefix,
 }
 
 impl Query {
-    /// Splits what follows the `://` into the part before the settings, and these.
+    /// Splits what follows the `://` into the part before the `?`, and the translated settings.
     pub(super) fn split_off(rest: &str, is_socket: bool) -> Result<(&str, Self), String> {
         let mut query = Self::default();
         let rest = match rest.strip_suffix(FRAGMENT) {
@@ -65,7 +67,8 @@ impl Query {
     }
 
     fn add(&mut self, given: &str, value: &str) -> Result<(), String> {
-        // The parser refuses an `@`, since all before it may be a password.
+        // Pass a value with an `@` on to the parser, which refuses it, since all before the `@` may
+        // be a password.
         let may_end_login = value.contains('@');
         match meaning(given) {
             Some((_, Meaning::Ours(name))) => self.keep(name, value)?,
@@ -114,7 +117,7 @@ impl Query {
     }
 }
 
-/// Nothing, or the `?` and the settings.
+/// Writes the `?` and the settings, or nothing if there are none.
 impl fmt::Display for Query {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut all = self.kept.clone();
@@ -131,7 +134,8 @@ fn meaning(given: &str) -> Option<(&'static str, Meaning)> {
     ours.chain(OF_OTHERS).find(|(name, _)| is_same(name, given))
 }
 
-/// Clients write `connect_timeout`, `connectTimeout` or `connect-timeout`.
+/// Whether two names of settings are equal, ignoring case, `_` and `-`. Clients write
+/// `connect_timeout`, `connectTimeout` or `connect-timeout`.
 fn is_same(name: &str, given: &str) -> bool {
     let letters = |text: &str| text.replace(['_', '-'], "");
     letters(name).eq_ignore_ascii_case(&letters(given))
@@ -166,7 +170,7 @@ fn requires_certificate(value: &str) -> Result<bool, String> {
 const HOST_NAME_IS_CHECKED: &str = "`ssl_check_hostname` cannot be turned off alone; set \
                                     `server_name=NAME` to the name in the server's certificate";
 
-/// How redis-rs turns verification off.
+/// The URL fragment with which redis-rs turns certificate verification off.
 const FRAGMENT: &str = "#insecure";
 
 const OF_OTHERS: [(&str, Meaning); 15] = [
@@ -187,7 +191,8 @@ const OF_OTHERS: [(&str, Meaning); 15] = [
     ("prefix", Meaning::Prefix),
 ];
 
-/// These tune another client's connections. None says where a lock is, or who may take it.
+/// Settings that are accepted and ignored, since they only tune another client's connections. None
+/// says where a lock is, or who may take it.
 const WITHOUT_EFFECT: [&str; 27] = [
     "client_name",
     "conn_max_idle_time",

@@ -12,7 +12,7 @@ use crate::address::file::NamedFile;
 
 /// The authorities that an address trusts.
 pub(super) enum Authorities {
-    /// With the program's additional ones, in the PEM format.
+    /// The host's authorities, plus these additional ones from the program, in the PEM format.
     OfHost(Arc<[u8]>),
     InFile(NamedFile),
     InOptions(NamedFile),
@@ -36,7 +36,8 @@ impl Authorities {
         }
     }
 
-    /// A new verifier if the certificates are no longer those of the last one.
+    /// Reads the certificates again, and returns a new verifier if they may differ from those of
+    /// `last`. The host's are read only if `includes_host` is set.
     pub(super) fn changed(
         &self,
         last: &Verifier,
@@ -63,7 +64,8 @@ static OF_HOST: Mutex<Option<Arc<Verifier>>> = Mutex::new(None);
 
 fn read_of_host() -> Arc<Verifier> {
     let verifier = of_parsable(rustls_native_certs::load_native_certs().certs);
-    // A host without certificates may get them before the next client is created.
+    // Do not cache an empty set: a host without certificates may get them before the next client is
+    // created.
     if !verifier.trusts_nobody() {
         *lock(&OF_HOST) = Some(Arc::clone(&verifier));
     }
@@ -88,7 +90,7 @@ fn with_additional(of_host: Arc<Verifier>, pem: &[u8]) -> Result<Arc<Verifier>, 
     Ok(verifier)
 }
 
-/// Skips certificates that cannot be parsed.
+/// Builds a verifier that trusts these certificates, and skips those that cannot be parsed.
 fn of_parsable(certificates: Vec<CertificateDer<'static>>) -> Arc<Verifier> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(certificates.iter().cloned());

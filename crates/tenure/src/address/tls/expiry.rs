@@ -7,12 +7,12 @@ use x509_cert::{Certificate, der::Decode as _};
 
 use super::Tls;
 
-/// The end of a certificate since 1970, or the reason why it is not known.
+/// When a certificate expires, as the time since 1970, or the reason why that is not known.
 type Expiry = Result<Duration, &'static str>;
 
 impl Tls {
-    /// The ends of the certificates of the `server`, of its `authority` and of the `client`, as far
-    /// as they exist. `chain` is what the server has shown.
+    /// Returns when the certificates of the `server`, of its `authority` and of the `client`
+    /// expire, as far as they exist. `chain` is what the server has presented.
     pub(crate) fn expiries(&self, chain: &[CertificateDer<'_>]) -> Vec<(&'static str, Expiry)> {
         let mut expiries = vec![("server", end_of_first(chain))];
         let content = self.files.as_ref().map(super::Files::last);
@@ -34,8 +34,8 @@ fn end_of_first(chain: &[CertificateDer<'_>]) -> Expiry {
     first.as_ref().map(end).ok_or("it cannot be parsed")
 }
 
-/// The earliest end among the issuers of a chain. During a rotation an issuer has several
-/// certificates, of which the latest counts.
+/// Returns the earliest expiry among the issuers of a chain. During a rotation an issuer has
+/// several certificates, of which the latest counts.
 fn end_of_issuers(
     chain: &[CertificateDer<'_>],
     trusted: &[CertificateDer<'_>],

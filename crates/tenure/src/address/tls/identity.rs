@@ -20,11 +20,13 @@ impl Identity {
 
     /// Reads both files, and checks that they belong together.
     pub(super) fn read(&self) -> Result<Arc<CertifiedKey>, String> {
-        // Even if both are replaced in one step, that step may fall between the two readings.
+        // Try twice: even if both files are replaced atomically, that may happen between the two
+        // reads.
         self.read_once().or_else(|_| self.read_once())
     }
 
-    /// Reads both files if the certificate is no longer the last one.
+    /// Reads both files again if the certificate differs from that of `last`; otherwise returns
+    /// `None`.
     pub(super) fn changed(&self, last: &CertifiedKey) -> Result<Option<Arc<CertifiedKey>>, String> {
         if pem::certificates(&self.cert)? == last.cert {
             return Ok(None);
@@ -32,8 +34,9 @@ impl Identity {
         self.read().map(Some)
     }
 
-    /// The check of rustls is not used, since it refuses certificates of X.509 version 1. Whether
-    /// those are good enough is for the server to decide.
+    /// Reads the certificate and the key, and checks that they match. rustls's own check is not
+    /// used, since it refuses certificates of X.509 version 1. Whether those are good enough is for
+    /// the server to decide.
     fn read_once(&self) -> Result<Arc<CertifiedKey>, String> {
         let chain = pem::certificates(&self.cert)?;
         let certified = chain.first().map(public_key).transpose();

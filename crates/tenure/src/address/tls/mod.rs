@@ -35,7 +35,8 @@ pub(crate) struct Tls {
     pub(crate) server_name: ServerName<'static>,
     /// Whether the address has the setting `server_name`.
     pub(crate) sets_server_name: bool,
-    /// `None` with the program's own configuration.
+    /// The certificates and key that the configuration is built from; `None` if the program has
+    /// supplied its own configuration.
     files: Option<Files>,
     config: Mutex<Arc<ClientConfig>>,
     renewal: Renewal,
@@ -48,7 +49,7 @@ pub(crate) enum Trust {
     Host,
     /// The file in `ca`.
     File,
-    /// Nobody: `insecure`.
+    /// Every certificate is accepted, because of the setting `insecure`.
     Any,
     /// The program's own configuration, or its TLS options.
     Program,
@@ -86,7 +87,8 @@ impl Tls {
                 }
             },
         };
-        // The first use may take 50 ms, for which the engine's thread must not wait.
+        // Warm up the random generator: its first use may take 50 ms, for which the engine's thread
+        // must not wait.
         let randomness = config.crypto_provider().secure_random.fill(&mut [0]);
         randomness.map_err(|_| "the provider of TLS has no randomness")?;
         Ok(Self {
@@ -168,11 +170,11 @@ pub(crate) fn without_resumption(config: &ClientConfig) -> Arc<ClientConfig> {
     Arc::new(config)
 }
 
-/// The files of an address.
+/// The sources of an address's trusted authorities and client certificate.
 struct Files {
     authorities: Authorities,
     identity: Option<Identity>,
-    /// Never locked while a file is read.
+    /// The last usable content of the files. This mutex is never locked while a file is read.
     last: Mutex<Content>,
 }
 
@@ -256,7 +258,8 @@ impl Content {
     }
 }
 
-/// Explicit, since the process-wide default may be unset, or set by other code.
+/// Returns the cryptography provider. It is chosen explicitly, since the process-wide default may
+/// be unset, or set by other code.
 fn provider() -> CryptoProvider {
     aws_lc_rs::default_provider()
 }

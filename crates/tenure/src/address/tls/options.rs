@@ -63,12 +63,13 @@ impl TlsOptions {
         Self { accepts_any: true, ..self }
     }
 
-    /// Whether the program expects encryption. Additional authorities are only a default.
+    /// Whether these options make sense only with TLS. Additional authorities do not count, since
+    /// they are only a default.
     pub(crate) fn needs_tls(&self) -> bool {
         !self.settings().is_empty()
     }
 
-    /// The settings of an address, and these.
+    /// Merges these options with the TLS settings of an address. Fails if both set the same one.
     pub(super) fn added_to(&self, of_address: &[Setting]) -> Result<Vec<Setting>, String> {
         let mut all = self.settings();
         let is_given = |name| of_address.iter().any(|(given, _)| *given == name);
@@ -79,7 +80,7 @@ impl TlsOptions {
         Ok(all)
     }
 
-    /// As an address would have them, with an empty path for what is in memory.
+    /// Returns these options as the settings of an address, with an empty path for data in memory.
     fn settings(&self) -> Vec<Setting> {
         let all = [
             ("ca", self.ca.is_some().then(String::new)),

@@ -10,17 +10,18 @@ use tokio::sync::oneshot;
 
 use super::{Tls, Trust, lock};
 
-/// The state of the readings of one server's files.
+/// The state of reloading one server's TLS files.
 #[derive(Default)]
 pub(super) struct Renewal(Mutex<State>);
 
 #[derive(Default)]
 struct State {
-    /// Whether a thread reads. While it hangs, no other one is started.
+    /// Whether a thread is reading the files. While it hangs, no other one is started.
     is_reading: bool,
-    /// Whether a certificate was not trusted, so that the host may have a new authority.
+    /// Whether the next reload includes the host's authorities. It is set after a certificate was
+    /// not trusted, since the host may have a new authority.
     includes_host: bool,
-    /// Why the last reading was in vain.
+    /// Why the last reload failed, if it did.
     trouble: Option<String>,
 }
 
@@ -41,7 +42,7 @@ impl Tls {
             state.is_reading = false;
             state.trouble = trouble;
             drop(state);
-            // The connection may have gone on without it.
+            // The connection may have stopped waiting for the reload.
             _ = end.send(());
         });
         state.is_reading = thread.is_ok();
@@ -51,12 +52,14 @@ impl Tls {
         Some(ended)
     }
 
-    /// Called when the server's certificate was not trusted.
+    /// Makes the next reload include the host's authorities, if the address relies on them. Called
+    /// when the server's certificate was not trusted.
     pub(crate) fn doubt_authorities(&self) {
         lock(&self.renewal.0).includes_host = self.trust() == Trust::Host;
     }
 
-    /// Called when a connection goes on without the end of the reading.
+    /// Records that the reload has timed out. Called when a connection goes on without waiting for
+    /// its end.
     pub(crate) fn give_up_renewal(&self) {
         let mut state = lock(&self.renewal.0);
         if state.is_reading {

@@ -28,7 +28,7 @@ use super::provider;
 /// Decides whether a certificate is trusted, and checks that the server has its key.
 #[derive(Debug)]
 pub(super) struct Verifier {
-    /// `None` if every certificate is accepted.
+    /// The trusted root certificates; `None` if every certificate is accepted.
     roots: Option<RootCertStore>,
     /// The certificates of the roots.
     certificates: Vec<CertificateDer<'static>>,
@@ -57,7 +57,7 @@ impl Verifier {
         &self.certificates
     }
 
-    /// The verification of rustls.
+    /// Verifies the chain and the server's name by the standard rules of rustls.
     fn verify_chain(
         &self,
         roots: &RootCertStore,
@@ -96,7 +96,8 @@ impl ServerCertVerifier for Verifier {
                 return Err(error);
             }
             if !self.certificates.iter().any(|trusted| trusted == certificate) {
-                // The remedy is to trust it, whatever rustls has against its form.
+                // The certificate is self-signed and not trusted. The remedy is to trust it, so
+                // report that instead of any objection of rustls to its form.
                 check_dates(fields, now)?;
                 return Err(unknown_unless_misnamed(error));
             }
@@ -115,8 +116,8 @@ impl ServerCertVerifier for Verifier {
             return verify_tls12_signature(message, certificate, signed, &self.algorithms)
                 .map_err(of_key);
         }
-        // rustls has no such function for a bare key. A scheme of TLS 1.2 names no curve, so it
-        // stands for several algorithms.
+        // rustls cannot parse this certificate, and has no TLS 1.2 verification for a bare key. A
+        // signature scheme of TLS 1.2 names no curve, so it stands for several algorithms.
         let key = public_key(certificate).map_err(other)?;
         let key = webpki::RawPublicKeyEntity::try_from(&key).map_err(other)?;
         let schemes = self.algorithms.mapping.iter().filter(|(scheme, _)| *scheme == signed.scheme);
@@ -163,7 +164,7 @@ fn verify_trusted(
     if fields.version() != Version::V3 {
         return Ok(());
     }
-    // Refuses critical extensions that it does not know.
+    // Parsing refuses a certificate with an unknown critical extension.
     let parsed = ParsedCertificate::try_from(certificate)?;
     let malformed = |_| CertificateError::BadEncoding;
     let purposes = fields.get_extension::<ExtendedKeyUsage>().map_err(malformed)?;
@@ -195,8 +196,9 @@ fn is_of_version(error: &Error) -> bool {
     matches!(why.downcast_ref(), Some(webpki::Error::UnsupportedCertVersion))
 }
 
-/// The name is checked last, so with a wrong name the issuer is trusted: it only has the same name
-/// as the certificate.
+/// Turns any error but a wrong server name into `UnknownIssuer`. rustls checks the name last, so
+/// that error means that the issuer is trusted, and merely has the same name as the certificate's
+/// subject.
 fn unknown_unless_misnamed(error: Error) -> Error {
     match error {
         Error::InvalidCertificate(CertificateError::NotValidForNameContext { .. }) => error,

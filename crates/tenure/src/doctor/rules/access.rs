@@ -10,7 +10,8 @@ use crate::{
     report::Level,
 };
 
-/// `can_spare_one`: locks work without this server.
+/// Judges the result of trying a lock at this server. `can_spare_one` says that locks work without
+/// this server, which makes a failure only a warning.
 pub(super) fn trial(server: &ServerFacts, can_spare_one: bool) -> Option<Finding> {
     use NodeErrorKind as Kind;
     if let Err(untried) = &server.trial {

@@ -6,7 +6,8 @@ use crate::doctor::{
     facts::{Facts, ServerFacts, supporters},
 };
 
-/// `found` has the findings and the unknowns.
+/// Predicts the outage after a crash, and whether a lock may get a second holder. `found` has the
+/// findings and the unknowns.
 pub(super) fn predict(facts: &Facts, servers: &[Server], found: &[Finding]) -> Option<Crash> {
     let outage = match facts.setup {
         Setup::Memory | Setup::Store => return None,
@@ -75,6 +76,7 @@ fn answers(server: &ServerFacts) -> bool {
     server.readings.as_ref().is_some_and(|readings| readings.is_connected)
 }
 
-/// The checks whose findings let a restart or a failover grant a lock that is held.
+/// The ids of the checks whose findings mean that a restart or a failover may grant a lock that is
+/// still held.
 const LOSE_LOCKS: [&str; 5] =
     ["persistence", "not_durable", "replica_loss", "replica_clock", "writable_replica"];

@@ -30,7 +30,8 @@ pub(super) fn eviction(readings: &Readings) -> Option<Finding> {
     Some(noted(readings, finding.text("policy", &memory.policy)))
 }
 
-/// A server that evicts keys is always nearly full, and has a graver finding.
+/// Warns of a server that uses nine tenths of its memory limit or more. A server that evicts keys
+/// is left out: it is always nearly full, and has a graver finding.
 pub(super) fn memory_full(readings: &Readings) -> Option<Finding> {
     let memory = readings.memory.as_ref().ok()?;
     let max = memory.max?;
@@ -84,7 +85,8 @@ pub(super) fn fence_memory(readings: &Readings) -> Option<Finding> {
     })
 }
 
-/// For the one server that has a lock.
+/// Warns of a server that does not sync every write. This rule is for setups other than a quorum,
+/// where one server decides a lock.
 pub(super) fn persistence(readings: &Readings) -> Option<Finding> {
     unsynced(readings, |lack| {
         let meaning = format!("{lack}, so after a crash it may grant a lock that is still held");
@@ -93,7 +95,8 @@ pub(super) fn persistence(readings: &Readings) -> Option<Finding> {
     })
 }
 
-/// For a server of a quorum whose address says `durable=yes`.
+/// Reports a server of a quorum that does not sync every write, although its address says
+/// `durable=yes`.
 pub(super) fn not_durable(readings: &Readings) -> Option<Finding> {
     unsynced(readings, |lack| {
         let meaning = format!(
@@ -108,7 +111,8 @@ pub(super) fn not_durable(readings: &Readings) -> Option<Finding> {
     })
 }
 
-/// Makes a finding from the words for what the server lacks, unless it syncs every write.
+/// Returns a finding unless the server syncs every write. `finding` builds it from a description of
+/// what the server lacks.
 fn unsynced(readings: &Readings, finding: impl FnOnce(&str) -> Finding) -> Option<Finding> {
     let found = match &readings.persistence {
         Ok(Persistence::Always) => return None,
@@ -166,7 +170,8 @@ fn size(bytes: u64) -> String {
     if bytes < 10 * MIB { format!("{} KiB", bytes / 1_024) } else { format!("{} MiB", bytes / MIB) }
 }
 
-/// A server that starts with `appendonly yes` ignores its snapshot, so it must write the file first.
+/// The advice to turn on syncing in the running server. A server that starts with `appendonly yes`
+/// ignores its snapshot, so it must write the append-only file first.
 const SYNC: &str = "run `CONFIG SET appendonly yes`, `CONFIG SET appendfsync always` and \
     `CONFIG SET no-appendfsync-on-rewrite no`, wait until `INFO persistence` shows \
     aof_rewrite_in_progress and aof_rewrite_scheduled at 0";
@@ -180,5 +185,6 @@ const KEEPS_LOCKS: &str = "whether it keeps locks over a crash";
 
 const MIB: u64 = 1_024 * 1_024;
 
-/// The bound for fence keys on a server without a limit: about two million names.
+/// The memory of fence keys above which a server without a memory limit gets a warning: that of
+/// about two million lock names.
 const MANY_BYTES: u64 = 256 * MIB;

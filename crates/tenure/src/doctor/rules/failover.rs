@@ -21,8 +21,9 @@ pub(super) fn no_failover(server: &ServerFacts, facts: &Facts) -> Option<Finding
     }
 }
 
-/// Counts as `SENTINEL CKQUORUM` does, which would need one more permission. The sentinel that
-/// knows the most others decides, since a new one meets them only gradually.
+/// Checks that the sentinels could fail this primary over. It counts them in the same way as
+/// `SENTINEL CKQUORUM`, a command that would need one more permission. The view of the sentinel
+/// that knows the most others decides, since a new one meets them only gradually.
 fn by_sentinels(server: &ServerFacts, facts: &Facts) -> Option<Finding> {
     let views = supporters(&facts.sentinels, &server.name);
     let best = views.into_iter().max_by_key(|view| view.sentinels)?;
@@ -50,7 +51,8 @@ fn by_sentinels(server: &ServerFacts, facts: &Facts) -> Option<Finding> {
     Some(finding.number("replicas", replicas).number("sentinels", working))
 }
 
-/// A majority of all primaries must elect the successor.
+/// Checks that the cluster could fail this primary over. That needs a promotable replica, and a
+/// majority of all primaries to elect it.
 fn in_cluster(server: &ServerFacts) -> Option<Finding> {
     let shard = match server.shard.as_ref()? {
         Ok(shard) => shard,
@@ -91,8 +93,8 @@ fn candidates(server: &ServerFacts, setup: Setup) -> u64 {
     server.replicas.iter().filter(is_candidate).count() as u64
 }
 
-/// A lease survives an outage of 64 % of its TTL, and a failover ends a few seconds after the
-/// failure is detected.
+/// Warns if the TTL is too short for leases to outlast a failover. A lease survives an outage of 64
+/// % of its TTL, and a failover ends a few seconds after the failure is detected.
 pub(super) fn failover_time(readings: &Readings, facts: &Facts, ttl: Duration) -> Option<Finding> {
     // A cluster may take twice its time-out to agree on a failure: half of it until the next ping,
     // all of it for the answer, and half for the gossip.
@@ -131,7 +133,8 @@ pub(super) fn failover_time(readings: &Readings, facts: &Facts, ttl: Duration) -
     Some(finding)
 }
 
-/// The longest time-out that a sentinel shows, or else why one hides it; `None` if all are silent.
+/// Returns the longest `down-after-milliseconds` that a sentinel shows, or else why a sentinel
+/// hides it. `None` if no sentinel gives either.
 fn down_after(sentinels: &[SentinelFacts]) -> Option<Known<Duration>> {
     let views = sentinels.iter().filter_map(SentinelFacts::monitoring);
     if let Some(longest) = views.map(|view| view.down_after).max() {
@@ -143,11 +146,13 @@ fn down_after(sentinels: &[SentinelFacts]) -> Option<Known<Duration>> {
     })
 }
 
-/// With fewer, no majority of them is left after one has failed.
+/// The fewest sentinels that are enough. With fewer, no majority of them is left after one has
+/// failed.
 const MIN_SENTINELS: u64 = 3;
 
 /// What a TTL needs beyond twice the time to detect a failure, for the election and the promotion.
 const MARGIN: Duration = Duration::from_secs(10);
 
-/// The command's default for long TTLs. It ends its child this long before the lease.
+/// The default `--kill-after` of `tenure run` for long TTLs. The command ends its child this long
+/// before the lease ends.
 const KILL_AFTER: Duration = Duration::from_secs(10);

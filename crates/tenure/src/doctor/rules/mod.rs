@@ -21,7 +21,7 @@ use super::{
     report::may_grant_locks,
 };
 
-/// `ttl` is that of the locks.
+/// Applies all rules to the facts, and returns the report. `ttl` is the TTL of the user's locks.
 pub(crate) fn judge(facts: &Facts, ttl: Duration) -> Report {
     let servers: Vec<_> = facts.servers.iter().map(|server| summary(server, facts)).collect();
     let can_spare_one = facts.setup == Setup::Quorum && may_grant_locks(facts.setup, &servers);
@@ -83,7 +83,8 @@ fn of_readings(server: &ServerFacts, facts: &Facts, ttl: Duration) -> Vec<Findin
             found.push(failover::failover_time(readings, facts, ttl));
         }
     } else if server.is_declared_durable {
-        // Any other server stays out after it has lost data, by a restart or by a failover.
+        // Other servers of a quorum need no such check: after they have lost data, by a restart or
+        // by a failover, they grant no locks for a while.
         found.push(data::not_durable(readings));
     }
     found.into_iter().flatten().collect()

@@ -15,7 +15,8 @@ pub(super) fn judge(
     ttl: Duration,
 ) -> Vec<Finding> {
     let readings = match &replica.readings {
-        // Behind a plain address, the one that a replica announces need not work from here.
+        // Without a cluster or sentinels, the address that a replica announces need not work from
+        // this host.
         Err(reason) if !facts.fails_over() => return vec![not_examined(reason)],
         Ok(it) if !facts.fails_over() && it.is_linked == Ok(false) => {
             return vec![not_examined("its address leads to no server that follows the primary")];
@@ -31,17 +32,18 @@ pub(super) fn judge(
         data::eviction(readings),
     ];
     if facts.fails_over() {
-        // It could restart empty, and be promoted before it has the data again.
+        // The replica could restart empty, and be promoted before it has the data again.
         found.push(data::persistence(readings));
     }
     found.extend(readings.certificates.iter().map(time::certificate_expiry));
-    // No lock depends on it until it is promoted.
+    // No finding is critical, since no lock depends on a replica until it is promoted.
     let at_most_a_warning =
         |it: Finding| Finding { severity: it.severity.min(Severity::Warning), ..it };
     found.into_iter().flatten().map(at_most_a_warning).collect()
 }
 
-/// A primary has more replicas than addresses are known.
+/// Returns a finding of the severity `Unknown` if a primary has replicas whose addresses are not
+/// known, so that they could not be examined.
 pub(super) fn unlisted(primary: &ServerFacts, facts: &Facts) -> Option<Finding> {
     if primary.replica_count() <= primary.replicas.len() as u64 {
         return None;
@@ -95,7 +97,8 @@ fn removal(facts: &Facts) -> String {
     format!("to remove the replica, shut it down permanently and run {command}")
 }
 
-/// A replica receives the end of each key as a time of day, by its primary's clock.
+/// Warns if a replica's clock differs from its primary's. That matters since a replica receives
+/// each key's expiry as an absolute time, by the primary's clock.
 fn clock(replica: &Readings, primary: &Readings, ttl: Duration) -> Option<Finding> {
     let (replica, primary) = match (&replica.clock, &primary.clock) {
         (Ok(replica), Ok(primary)) => (replica, primary),
@@ -108,7 +111,7 @@ fn clock(replica: &Readings, primary: &Readings, ttl: Duration) -> Option<Findin
     let lead_ms = replica.ms.saturating_sub(primary.ms);
     let distance = Duration::from_millis(lead_ms.unsigned_abs());
     let error = Duration::from_millis(replica.error_ms + primary.error_ms);
-    // A lease allows for 1 % of its TTL.
+    // A lease's drift allowance covers 1 % of its TTL.
     if distance.saturating_sub(error) <= (ttl / 100).clamp(MIN_NOTICED, MAX_ALLOWED) {
         return None;
     }
@@ -125,8 +128,10 @@ fn clock(replica: &Readings, primary: &Readings, ttl: Duration) -> Option<Findin
 const CHECK_YOURSELF: &str =
     "check yourself that each replica follows the primary, and has its time";
 
+/// The lower bound of the tolerance for a difference between two clocks, however short the TTL is.
 /// Clocks under NTP are closer than this.
 const MIN_NOTICED: Duration = Duration::from_millis(50);
 
-/// Other locks may have shorter TTLs than the given one.
+/// The upper bound of the tolerance for a difference between two clocks, since other locks may have
+/// shorter TTLs than the given one.
 const MAX_ALLOWED: Duration = Duration::from_secs(1);

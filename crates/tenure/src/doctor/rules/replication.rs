@@ -10,7 +10,8 @@ use crate::{
     error::NodeErrorKind,
 };
 
-/// Too few replicas acknowledge a grant. One that hangs still counts as connected.
+/// Reports a primary at which too few replicas acknowledge a grant. The trial's failure counts too,
+/// since a replica that hangs is still shown as connected.
 pub(super) fn missing(server: &ServerFacts, facts: &Facts) -> Option<Finding> {
     let acknowledged = facts.acknowledged;
     let connected = server.connected_replicas();
@@ -28,7 +29,8 @@ pub(super) fn missing(server: &ServerFacts, facts: &Facts) -> Option<Finding> {
         "it grants no locks, because a grant waits for {} and {lack}",
         counted(acknowledged, "replica")
     );
-    // With a lower number, a replica that comes back without the lock could be promoted.
+    // Advise a lower `replicas` only if too few replicas exist. Otherwise one that comes back
+    // without the lock could be promoted.
     let count = server.replica_count();
     let is_uneven = count < acknowledged && facts.has_uneven_shards();
     let remedy = match server.known_replicas {
@@ -53,8 +55,9 @@ pub(super) fn missing(server: &ServerFacts, facts: &Facts) -> Option<Finding> {
     Some(finding.number("acknowledged", acknowledged))
 }
 
-/// Compares all replicas, connected or not, with the number that must acknowledge a grant. One that
-/// is never promoted counts too, since it may acknowledge in the place of another.
+/// Warns if a failover could promote a replica that lacks a lock. It compares all replicas,
+/// connected or not, with the number that must acknowledge a grant. A replica that is never
+/// promoted counts too, since it may acknowledge in the place of another.
 pub(super) fn loss(server: &ServerFacts, readings: &Readings, facts: &Facts) -> Option<Finding> {
     let acknowledged = facts.acknowledged;
     let replicas = server.replica_count();
@@ -89,8 +92,9 @@ pub(super) fn loss(server: &ServerFacts, readings: &Readings, facts: &Facts) -> 
     Some(Finding::unknown("replica_loss", question, reason, remedy))
 }
 
-/// A cluster moves a replica to a shard whose own have all failed, and never moves it back.
-/// `readings` are those of the shard's primary, which may become a replica, or of a replica.
+/// Warns if replica migration could leave this shard with too few replicas. A cluster moves a
+/// replica to a shard whose own have all failed, and never moves it back. `readings` are those of
+/// the shard's primary, which may become a replica, or of a replica.
 pub(super) fn migration(
     readings: &Readings,
     shard: &ServerFacts,
@@ -135,7 +139,8 @@ pub(super) fn writable_replica(readings: &Readings) -> Option<Finding> {
     Some(settings::noted(readings, finding))
 }
 
-/// One address has one number for all shards.
+/// The advice for shards with different numbers of replicas. An address has only one `replicas=N`
+/// for all shards.
 const EVEN_OUT: &str = "give all shards the same number of replicas, as by `CLUSTER REPLICATE` at a \
     replica of a shard that has too many, and keep ?replicas=N at that number";
 

@@ -22,7 +22,8 @@ pub(super) fn judge(sentinel: &SentinelFacts, facts: &Facts) -> Option<Finding> 
     }
 }
 
-/// Compares it with the sentinels that this client follows.
+/// Reports a sentinel that names no primary, or another one than the sentinels that this client
+/// follows.
 fn disagreement(sentinel: &SentinelFacts, facts: &Facts) -> Option<Finding> {
     let followed = supporters(&facts.sentinels, &facts.servers.first()?.name);
     let named = sentinel.monitoring().map(|view| &view.primary);

@@ -20,7 +20,8 @@ pub(super) fn save(readings: &Readings, options: &str) -> String {
     "run `CONFIG REWRITE`".to_owned()
 }
 
-/// Chooses between `commands` and `change`, which is the same in a service's own settings.
+/// Returns the advice that fits the server's support for `CONFIG`: either `commands`, or `change`,
+/// which describes the same change in a hosted service's own settings.
 pub(super) fn by_config(readings: &Readings, commands: &str, change: &str) -> String {
     match readings.config {
         Config::Offered => commands.to_owned(),
@@ -41,7 +42,8 @@ pub(super) fn check(readings: &Readings, fact: &str) -> String {
     format!("permit CONFIG GET, or check yourself that {fact}")
 }
 
-/// Adds what the advice rests on, so that a program can word it too.
+/// Adds the figures `config` and `config_file` on which the advice depends, so that a program can
+/// phrase the advice itself.
 pub(super) fn noted(readings: &Readings, finding: Finding) -> Finding {
     let finding =
         if readings.lacks_config_file { finding.text("config_file", "none") } else { finding };
@@ -52,6 +54,7 @@ pub(super) fn noted(readings: &Readings, finding: Finding) -> Finding {
     }
 }
 
-/// The advice that follows a change of settings. The manual, too, begins with the simpler setup.
+/// The alternative that is offered after the advice to change settings. The manual, too, begins
+/// with the simpler setup.
 pub(super) const OR_A_QUORUM: &str =
     "Or use a quorum, which is slower, has no queue, and refuses guarded reads and commits";

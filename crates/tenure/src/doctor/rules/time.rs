@@ -8,7 +8,8 @@ use crate::doctor::{
     text::counted,
 };
 
-/// An offset does no harm by itself, but shows a clock that somebody will step.
+/// Warns if a server's clock differs from this host's. An offset does no harm by itself, but shows
+/// a clock that somebody will step.
 pub(super) fn clock_offset(readings: &Readings) -> Option<Finding> {
     let offset = match &readings.clock {
         Ok(offset) => offset,
@@ -59,7 +60,8 @@ pub(super) fn certificate_expiry(certificate: &Certificate) -> Option<Finding> {
     Some(finding.text("certificate", owner))
 }
 
-/// Clocks under NTP are much closer than this.
+/// The greatest offset from this host's clock that causes no warning. Clocks under NTP are much
+/// closer than this.
 const MAX_OFFSET_MS: u64 = 1_000;
 
 const DAY_SECS: u64 = 24 * 60 * 60;

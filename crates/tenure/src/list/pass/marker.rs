@@ -12,7 +12,8 @@ use crate::{
     node::{Pipeline, PlainConnection, info_field},
 };
 
-/// Why the server may lack a lock with at most this TTL that is still held; `None` if it cannot.
+/// Checks the server's marker. Returns the reason why the server may have forgotten a lock with at
+/// most this TTL that is still held, or `None` if it has forgotten none.
 pub(super) async fn forgetfulness(
     plain: &mut PlainConnection,
     max_ttl: Ttl,
@@ -37,8 +38,8 @@ pub(super) async fn forgetfulness(
         received_bytes: info_field(info, "total_net_repl_input_bytes").and_then(|n| n.parse().ok()),
         receipt: bytes_of(receipt),
     };
-    // For a user without `INFO`, the marker's own word must do. A server that restarts empty has
-    // none, and the next request for a lock closes one that is out of date.
+    // For a user without `INFO`, trust the id in the marker itself. A server that restarts empty
+    // has no marker, and the next request for a lock closes a marker that is out of date.
     let recorded = bytes_of(marker).and_then(Marker::read);
     let replid = recorded.as_ref().map(|marker| marker.replid.as_str());
     let identity = ServerIdentity {
@@ -65,7 +66,7 @@ pub(super) async fn forgetfulness(
     })
 }
 
-/// The string in a reply. A missing key reads as the empty one.
+/// Returns the string in a reply, unless it is empty, which is how a missing key reads.
 fn bytes_of(reply: &Result<Answer, String>) -> Option<&[u8]> {
     match reply {
         Ok(Answer::Bytes(bytes)) if !bytes.is_empty() => Some(bytes),
@@ -73,5 +74,5 @@ fn bytes_of(reply: &Result<Answer, String>) -> Option<&[u8]> {
     }
 }
 
-/// Beyond the end of every marker and receipt.
+/// The end offset for `GETRANGE`, which is beyond the end of every marker and receipt.
 const LAST_BYTE: &[u8] = b"1023";

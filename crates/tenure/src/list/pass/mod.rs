@@ -34,7 +34,7 @@ use crate::{
     runtime::task,
 };
 
-/// One pass over all nodes.
+/// The state of one listing while it searches all nodes.
 struct ListPass {
     access: NodeAccess,
     protocol: ProtocolKind,
@@ -74,7 +74,7 @@ pub(super) async fn list(
 }
 
 impl ListPass {
-    /// Returns the reasons why locks may be missing.
+    /// Searches all shards and sends their locks. Returns the reasons why locks may be missing.
     async fn run(&self) -> Option<NodeErrors> {
         let mut shards = self.open().await;
         if self.request.only.is_none() {
@@ -92,8 +92,8 @@ impl ListPass {
         Some(errors)
     }
 
-    /// Returns the readers of each shard, one from each node. A primary may have several shards,
-    /// and each node of a quorum has one.
+    /// Opens the readers and groups them by shard, with one reader from each node in a group. A
+    /// cluster has several shards, and each node of a quorum has one.
     async fn open(&self) -> Vec<VotingReaders> {
         let nodes = &self.access.nodes;
         let missing = Cell::new(self.protocol.quorum().needed());
@@ -155,8 +155,9 @@ impl ListPass {
         self.request.pattern.matches(key) && !self.listed.borrow().contains(key)
     }
 
-    /// Returns whether the state of each lock is certain. While a voter is missing, a lock that is
-    /// just being acquired or released is not, so it is read again.
+    /// Reads these locks, and sends those that the request wants. Returns whether the state of each
+    /// is certain. While a server of a quorum is missing, a lock that is just being acquired or
+    /// released is uncertain, so it is read again.
     async fn list_batch(&self, shard: &mut VotingReaders, mut keys: Vec<LockKey>) -> bool {
         let mut uncertain = Vec::new();
         for _ in 0..MAX_READS {
@@ -207,8 +208,9 @@ impl ListPass {
         }
     }
 
-    /// Leaves a server or a store to others for as long as the last step took. A table in memory
-    /// needs no timer, which a caller with a paused clock would not wait for.
+    /// Pauses for as long as the last step took, up to `MAX_PAUSE`, to leave the server or store to
+    /// others. For a table in memory it only yields, since a caller with a paused clock would not
+    /// wait for a timer.
     async fn pause(&self, began: Timestamp) {
         if self.access.nodes.iter().any(|it| it.node.is_server() || it.node.is_store()) {
             let now = clock::now();
@@ -224,18 +226,20 @@ impl ListPass {
     }
 }
 
-/// The locks that are read in one round trip, or in one transaction of a store.
+/// The most locks that are read in one round trip, or in one transaction of a store.
 const BATCH: usize = 128;
 
-/// A step that takes longer has spent the rest in the network, or waiting for the caller.
+/// The longest pause between two steps. A step that takes longer has spent the rest in the network,
+/// or waiting for the caller.
 const MAX_PAUSE: Duration = Duration::from_millis(1);
 
-/// How long the other voters may take to connect once a majority has, so that one which hangs
-/// delays a listing little.
+/// How long the other servers of a quorum may take to connect once a majority has, so that one
+/// which hangs delays a listing little.
 const MINORITY_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// How often a lock is read while its state is not certain.
+/// The most times that a lock is read while its state is not certain.
 const MAX_READS: usize = 4;
 
-/// Longer than the requests of one attempt usually take to reach all voters.
+/// The pause before an uncertain lock is read again. It is longer than the requests of one attempt
+/// usually take to reach all servers of a quorum.
 const READ_AGAIN_AFTER: Duration = Duration::from_millis(25);

@@ -68,7 +68,8 @@ impl Reader {
         self.cursor.is_some()
     }
 
-    /// The keys of the next page that may be locks. A lock may come several times.
+    /// Scans the next page of keys, and returns the locks to which they may belong. A lock may come
+    /// several times.
     pub(super) async fn next_keys(
         &mut self,
         request: &ListRequest,
@@ -113,7 +114,7 @@ impl Reader {
     }
 }
 
-/// A listing needs other permissions than a lock.
+/// Rewords a permission error, since a listing needs other permissions than a lock.
 fn of_listing(error: NodeError) -> NodeError {
     if error.kind() != NodeErrorKind::NoPermission {
         return error;

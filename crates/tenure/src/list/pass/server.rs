@@ -8,7 +8,7 @@ use crate::{
     node::{KeyPage, Pipeline, PlainConnection},
 };
 
-/// The keys that one `SCAN` examines, which takes a server less than a millisecond.
+/// The number of keys that one `SCAN` examines, which takes a server less than a millisecond.
 pub(super) const SCAN_COUNT: usize = 1_000;
 
 pub(super) struct ServerReader {
@@ -20,7 +20,8 @@ pub(super) struct ServerReader {
 }
 
 impl ServerReader {
-    /// A replica is refused, since it may lag behind its primary, and so lack locks.
+    /// Creates a reader. A replica is refused, since it may lag behind its primary, and so lack
+    /// locks.
     pub(super) fn new(plain: PlainConnection, pattern: Vec<u8>) -> Result<Self, NodeError> {
         if plain.is_replica() {
             return Err(NodeError::new(plain.name(), NodeErrorKind::ReadOnly));
@@ -38,7 +39,7 @@ impl ServerReader {
         keys.try_into().ok()
     }
 
-    /// The page at a cursor. The empty one begins the scan.
+    /// Returns the page of `SCAN` at this cursor. An empty cursor begins the scan.
     pub(super) async fn scan(&mut self, cursor: &[u8]) -> Result<KeyPage, NodeError> {
         let is_first = cursor.is_empty();
         let cursor = if is_first { b"0" } else { cursor };
@@ -71,7 +72,8 @@ impl ServerReader {
         Ok(glances.into_iter().map(|glance| Some(glance?.finish(wall_us, source))).collect())
     }
 
-    /// Why the server may lack a lock that is still held; `None` if it cannot.
+    /// Returns the reason why the server may have forgotten a lock that is still held, or `None` if
+    /// it has forgotten none.
     pub(super) async fn forgetfulness(
         &mut self,
         max_ttl: Ttl,
@@ -79,8 +81,9 @@ impl ServerReader {
         marker::forgetfulness(&mut self.plain, max_ttl).await
     }
 
-    /// Sends the next commands of all glances in one write, and returns the server's clock after
-    /// them. Removes the glances at locks that are moving to another shard.
+    /// Sends the next round of commands for all locks that are being read, in one write, and
+    /// returns the server's clock after them. Sets the entry of a lock that is moving to another
+    /// shard to `None`.
     async fn round(
         &mut self,
         glances: &mut [Option<Glance>],

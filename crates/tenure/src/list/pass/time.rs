@@ -4,8 +4,8 @@ use tenure_core::script::Answer;
 
 use crate::clock;
 
-/// The time in a reply to `TIME`, in microseconds. `+@read` does not permit that command, and this
-/// host's clock stands in then.
+/// Returns the time in a reply to `TIME`, in microseconds. Without a usable reply it returns this
+/// host's clock, since the ACL category `+@read` does not permit that command.
 pub(super) fn wall_us(reply: Option<&Result<Answer, String>>) -> u64 {
     let time = reply.and_then(|reply| microseconds(reply.as_ref().ok()?));
     time.unwrap_or_else(|| clock::node_time().wall_us)
@@ -15,7 +15,8 @@ fn microseconds(answer: &Answer) -> Option<u64> {
     let Answer::Array(fields) = answer else { return None };
     let [Answer::Bytes(seconds), Answer::Bytes(micros)] = fields.as_slice() else { return None };
     let number = |digits| std::str::from_utf8(digits).ok()?.parse::<u64>().ok();
-    // Envoy answers by itself, and with all microseconds since 1970 instead of the fraction.
+    // Reject the reply of Envoy, which answers by itself, and with all microseconds since 1970
+    // instead of the fraction.
     let fraction = number(micros).filter(|micros| *micros < 1_000_000)?;
     number(seconds)?.checked_mul(1_000_000)?.checked_add(fraction)
 }

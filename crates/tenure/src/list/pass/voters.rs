@@ -14,14 +14,14 @@ use crate::{
 #[expect(clippy::large_enum_variant, reason = "nearly every look is certain")]
 pub(super) enum Look {
     Certain(Sighting),
-    /// It depends on servers that have failed, or may have forgotten the lock. These are the
-    /// sightings of all that answered.
+    /// The state depends on servers that have failed, or may have forgotten the lock. The list has
+    /// what each server that answered has reported.
     Uncertain(Vec<Sighting>),
 }
 
 pub(super) struct VotingReaders {
     protocol: ProtocolKind,
-    /// Those that have not failed.
+    /// The readers that have not failed.
     readers: Vec<Reader>,
     errors: Vec<NodeError>,
 }
@@ -38,7 +38,8 @@ impl VotingReaders {
         voters
     }
 
-    /// A lock is on a majority, so any majority finds it.
+    /// Whether a majority of the readers still works. A held lock is on a majority of the servers,
+    /// so any majority finds it.
     pub(super) fn are_enough(&self) -> bool {
         self.readers.len() >= self.protocol.quorum().needed()
     }
@@ -70,7 +71,7 @@ impl VotingReaders {
         task::all(self.readers.iter_mut().map(Reader::count_keys)).await.into_iter().sum()
     }
 
-    /// The next page of each reader.
+    /// Scans the next page of each reader, and returns the keys that may be locks.
     pub(super) async fn next_keys(
         &mut self,
         request: &ListRequest,
@@ -86,7 +87,7 @@ impl VotingReaders {
         let is_quorum = self.protocol != ProtocolKind::Primary;
         let looks = self.readers.iter_mut().map(async |reader| {
             let sightings = reader.look_at(keys).await?;
-            // Afterwards, in case the server loses its data in between.
+            // Check the marker after the read, in case the server loses its data in between.
             if is_quorum {
                 reader.check_marker(request.max_ttl).await?;
             }
@@ -109,7 +110,8 @@ impl VotingReaders {
         }
     }
 
-    /// Takes one result for each reader, and returns those that are no errors.
+    /// Takes one result for each reader, and returns the successful ones. A reader that failed is
+    /// removed, and its error is kept.
     fn drop_failed<T>(&mut self, results: Vec<Result<T, NodeError>>) -> Vec<T> {
         let mut values = Vec::new();
         for (reader, result) in std::mem::take(&mut self.readers).into_iter().zip(results) {
@@ -138,7 +140,7 @@ fn merged(protocol: ProtocolKind, seen: &[(&Reader, Sighting)]) -> Look {
     }
 }
 
-/// What can be said about a lock whose state is not certain: only the records of its job.
+/// Returns what can be said about a lock whose state is not certain: only the records of its job.
 pub(super) fn without_state(sightings: &[Sighting]) -> Sighting {
     let mut clocks: Vec<_> = sightings.iter().map(|it| wire::wall_us(&it.inspection)).collect();
     clocks.sort_unstable();

@@ -1,4 +1,5 @@
-//! The way to the start of a job: read its record, take its lock, and decide under the lock.
+//! The steps that lead to the start of a job: read its record, take its lock, and decide under the
+//! lock.
 
 use std::ops::ControlFlow::{self, Break, Continue};
 
@@ -17,8 +18,8 @@ use crate::{
 };
 
 impl Lock {
-    /// Makes attempts until the job is due or settled, or the wait is over. `first` is a recent
-    /// read of the record.
+    /// Makes attempts until the job is due here, its period already has a result, or the wait is
+    /// over. `first` is a recent read of the job's record.
     pub(super) async fn settle(
         &self,
         mut call: Call<'_>,
@@ -44,7 +45,8 @@ impl Lock {
         }
     }
 
-    /// Reads a record through an outage. Also returns the servers' time at which the wait began.
+    /// Reads a job's record, and retries through an outage while the wait lasts. Also returns the
+    /// time at which the wait began, by the servers' clocks.
     pub(super) async fn read_patiently(
         &self,
         name: &RecordName,
@@ -78,7 +80,8 @@ impl Lock {
         };
         if let Some(settled) = settled {
             if first.is_missing_somewhere {
-                // The answer stands without this, and a later call tries again.
+                // Ignore a failure: the answer is valid anyway, and a later call tries to restore
+                // the record again.
                 _ = Box::pin(self.restore_record(call, time)).await;
             }
             return Ok(settled);

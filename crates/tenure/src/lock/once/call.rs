@@ -20,7 +20,7 @@ use crate::{
     lock::period::{OtherSchedule, Period, micros},
 };
 
-/// The servers' time at one moment. From there on, the local clock measures it.
+/// A reading of the servers' clock, which the local clock then advances.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ServerTime {
     wall_us: u64,
@@ -28,7 +28,7 @@ pub(super) struct ServerTime {
 }
 
 impl ServerTime {
-    /// The time of an answer that has just arrived.
+    /// Takes the servers' time from an answer that has just arrived.
     pub(super) fn of(read: &RecordRead) -> Self {
         Self { wall_us: read.wall_us, at: clock::now() }
     }
@@ -42,16 +42,17 @@ impl ServerTime {
     }
 }
 
-/// A call that may span several attempts.
+/// One call for a periodic job, which may span several attempts at the lock.
 #[derive(Debug)]
 pub(super) struct Call<'a> {
     pub(super) period: &'a Period,
     pub(super) name: &'a RecordName,
     key: &'a LockKey,
-    /// When the call began, by the servers' clocks. It stays in the period of that moment, so that
-    /// a caller that waits does not take the next one.
+    /// When the call began, by the servers' clocks. The call stays in the period of that moment, so
+    /// that a caller that waits does not take the next period.
     pub(super) began_us: u64,
-    /// What this call tried to record after it could not confirm its own start.
+    /// The record with which this call tried to withdraw its own start, after it could not confirm
+    /// that start.
     withdrawal: Option<JobRecord>,
 }
 
@@ -62,19 +63,20 @@ pub(super) struct Due {
     attempt: u32,
     /// The result that a forced run replaces.
     pub(super) overridden: Option<JobRecord>,
-    /// The schedule of the last run, if this run replaces it unannounced.
+    /// The schedule of the last run, as text, if this run replaces it although `Period::was` did
+    /// not name it.
     pub(super) previous_calendar: Option<String>,
-    /// Set if the run is by the schedule of the last run, and not by that of the call.
+    /// The schedule of the last run, if this run follows it instead of the call's own.
     pub(super) kept: Option<KeptSchedule>,
 }
 
-/// The schedule in a record, for a run whose call has another one.
+/// The schedule from a job's record, which a run follows although its call has another one.
 #[derive(Debug)]
 pub(super) struct KeptSchedule {
-    /// Its periods; those of the call if this host cannot read it.
+    /// The periods of that schedule, or those of the call if this host cannot parse it.
     periods: Period,
     recorded: Option<Arc<RecordedCalendar>>,
-    /// For people.
+    /// The schedule as text, for messages.
     pub(super) shown: String,
 }
 
@@ -94,8 +96,8 @@ impl<'a> Call<'a> {
         Self { period, name, key, began_us, withdrawal: None }
     }
 
-    /// Continues with the run that is due according to a read, or breaks with the run that settles
-    /// the period.
+    /// Decides from a read of the job's record whether the job is due. Returns `Continue` with the
+    /// run that is due, or `Break` with the result that the period already has.
     pub(super) fn turn(&self, read: &RecordRead) -> Result<ControlFlow<Once, Due>, AcquireError> {
         let last = self.last_of(read);
         if let Some(last) = last
@@ -109,7 +111,8 @@ impl<'a> Call<'a> {
     /// The number of this call's period. `periods` has the schedule of the last run, if any.
     fn number_by(&self, periods: &Period, last: Option<&JobRecord>) -> u64 {
         let number = periods.number_at(self.began_us);
-        // Hosts whose zone rules differ in age may put the same day's run at different times.
+        // If this scheduled time lies within the period of the last run, use that period: hosts
+        // whose time zone rules differ in age may put the same day's run at different times.
         let scheduled_us = periods.scheduled_us(number).unwrap_or(u64::MAX);
         match last {
             Some(last) if last.calendar.as_ref().is_some_and(|it| it.lasts_at(scheduled_us)) => {
@@ -136,7 +139,8 @@ impl<'a> Call<'a> {
         }
     }
 
-    /// The record that counts. This call knows that the job did not begin after its own start.
+    /// Returns the record of the last run. If that is a start that this call has tried to withdraw,
+    /// returns the withdrawal instead, since the call knows that the job did not begin.
     fn last_of<'r>(&'r self, read: &'r RecordRead) -> Option<&'r JobRecord> {
         match (&read.record, &self.withdrawal) {
             (Some(read), Some(withdrawal)) if read.number == withdrawal.number => Some(withdrawal),
@@ -144,7 +148,7 @@ impl<'a> Call<'a> {
         }
     }
 
-    /// The turn after a run by another schedule.
+    /// Like `turn`, when the last run followed another schedule than this call does.
     fn turn_after_other(
         &self,
         last: &JobRecord,
@@ -166,7 +170,8 @@ impl<'a> Call<'a> {
                 ends_in: Duration::from_micros(theirs.ends_us.saturating_sub(wall_us)),
             });
         }
-        // A run that is forced from a laptop must not lock out the hosts that schedule the job.
+        // A run that is forced from another time zone, as from a laptop, keeps the recorded
+        // schedule. Otherwise it would lock out the hosts that schedule the job.
         if is_forced && other == OtherSchedule::InOtherZone {
             let periods = self.period.by_schedule_of(last);
             let number =
@@ -174,7 +179,8 @@ impl<'a> Call<'a> {
             let turn = self.turn_in(number, Some(last), wall_us);
             return Ok(turn.map_continue(|due| self.keeping(due, last, theirs)));
         }
-        // Both schedules may have this time, and the last run stands for all times up to its own.
+        // Stay in the period of the last run: both schedules may have this scheduled time, and the
+        // last run stands for all times up to its own.
         if !is_forced && number <= last.period {
             let turn = self.turn_in(last.period, Some(last), wall_us);
             return Ok(turn.map_continue(|due| self.keeping(due, last, theirs)));
@@ -189,7 +195,7 @@ impl<'a> Call<'a> {
         Ok(Continue(first))
     }
 
-    /// The same run, by the schedule of the last one.
+    /// Makes `due` follow the schedule of the last run, instead of the call's own.
     fn keeping(&self, due: Due, last: &JobRecord, theirs: &RecordedCalendar) -> Due {
         let periods = self.period.by_schedule_of(last).unwrap_or_else(|| self.period.clone());
         let recorded = match due.period == last.period {
@@ -199,7 +205,8 @@ impl<'a> Call<'a> {
         Due { kept: Some(KeptSchedule { periods, recorded, shown: theirs.to_string() }), ..due }
     }
 
-    /// The periods by which a run is recorded.
+    /// Returns the periods under which a run is recorded: those of the last run's schedule if `due`
+    /// keeps it, and otherwise the call's own.
     pub(super) fn periods_of<'d>(&'d self, due: &'d Due) -> &'d Period {
         due.kept.as_ref().map_or(self.period, |kept| &kept.periods)
     }
@@ -230,7 +237,7 @@ impl<'a> Call<'a> {
         }
     }
 
-    /// The longest time since a run in this call's period can have been recorded.
+    /// Returns an upper bound on how long ago a run in this call's period can have been recorded.
     pub(super) fn open_for(&self, time: ServerTime) -> Ttl {
         self.period.open_for(self.began_us, time.now_us())
     }
@@ -256,13 +263,14 @@ impl<'a> Call<'a> {
     }
 }
 
-/// The record of a run, if that has ended.
+/// Returns a copy of the record if its run has ended.
 fn result_of(record: &JobRecord) -> Option<JobRecord> {
     (record.state != JobState::Started).then(|| record.clone())
 }
 
-/// What replaces the start of a run that did not begin after all, and so does not count as an
-/// attempt. A forced run puts the earlier result back, under its own fencing token, which is newer.
+/// Returns the record that replaces the start of a run that did not begin after all, and so does
+/// not count as an attempt. A forced run puts the earlier result back, under its own fencing token,
+/// which is newer.
 pub(super) fn withdrawn(start: &JobRecord, overridden: Option<&JobRecord>) -> JobRecord {
     let mut record = overridden.unwrap_or(start).clone();
     record.number = start.number;

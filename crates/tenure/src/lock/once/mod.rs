@@ -128,7 +128,7 @@ impl Lock {
     ///
     /// # Examples
     ///
-    /// One replica migrates the database, and the others wait for it:
+    /// One instance of a service migrates the database, and the others wait for it:
     ///
     /// ```no_run
     /// use std::time::Duration;

@@ -20,10 +20,10 @@ use crate::{
 /// Jobs that a service schedules itself.
 impl Lock {
     /// Waits for a scheduled time at which this client gets the job. Call it in a loop on each
-    /// replica of a service, and one of them runs the job each time.
+    /// instance of a service, and one of them runs the job each time.
     ///
     /// The servers' clocks say when the time has come. If the servers or the lock are unavailable
-    /// then, the job begins late, until the following scheduled time. While another replica runs
+    /// then, the job begins late, until the following scheduled time. While another instance runs
     /// the job, this one stands by, and takes over if the period permits a retry.
     ///
     /// A scheduled time that had passed before the call is left out, unless its run has failed and
@@ -58,7 +58,7 @@ impl Lock {
     pub async fn next_run(&self, period: &Period) -> Result<PeriodRun, AcquireError> {
         let (key, name) = self.checked_job(period)?;
         period.require_scheduled().map_err(|error| self.bad_input(error))?;
-        // A caller's pause does not move the scheduled times.
+        // Ignore `Period::delayed_by`, since a caller's pause does not move the scheduled times.
         let period = &period.clone().delayed_by(Duration::ZERO);
         let (mut read, mut seen_us) = self.read_through_outage(&name).await?;
         loop {
@@ -102,12 +102,13 @@ impl Lock {
 }
 
 /// Whether a run in this period has begun and may be tried again. A withdrawn run is left to the
-/// replicas that stand by: the one that withdrew it would get it again at once.
+/// instances that stand by, since the one that withdrew it would get it again at once.
 fn has_retry_left(call: &Call<'_>, read: &RecordRead, interval: Interval) -> bool {
     let has_begun =
         read.record.as_ref().is_some_and(|last| last.period == interval.number && last.attempt > 0);
     has_begun && matches!(call.turn(read), Ok(Continue(_)))
 }
 
-/// How soon a sleeper notices that the servers' clocks were changed.
+/// The longest sleep before the servers' time is read again, so that a change of their clocks is
+/// noticed.
 const MAX_SLEEP: Duration = Duration::from_secs(60);

@@ -33,7 +33,8 @@ pub struct PastRun {
     pub state: JobState,
     /// Who ran it.
     pub holder: HolderLabel,
-    /// How long ago it began, by the server's clock; `None` if the fencing token is not a time.
+    /// How long ago the run began, by the server's clock. `None` if its fencing token is not a
+    /// timestamp.
     pub began_ago: Option<Duration>,
     /// How long until the job is due again, if the server's clock was set back by more than a
     /// period since this run. `None` if it was not, and for [`Lock::last_run`].
@@ -76,7 +77,8 @@ impl PastRun {
         }
     }
 
-    /// The last run of a job, given the record of its latest retirement.
+    /// Creates the last run of a job from its record. `retirement` is the record of the job's
+    /// latest retirement, which shows whether `last` is that retirement.
     pub(crate) fn of_last(last: JobRecord, retirement: Option<&JobRecord>, wall_us: u64) -> Self {
         let is_same_run = retirement.is_some_and(|record| record.number == last.number);
         let is_retirement = is_same_run && last.may_be_retirement();
@@ -84,5 +86,6 @@ impl PastRun {
     }
 }
 
-/// A schedule numbers its periods in seconds, so their length seems to be about one second.
+/// The shortest `period_length` that is reported. A schedule numbers its periods in seconds, so
+/// their length would seem to be about one second.
 const MIN_LENGTH: Duration = Duration::from_millis(1_500);

@@ -34,8 +34,8 @@ impl Lock {
         read.map_err(|error| self.not_begun(FailedStep::Read, error))
     }
 
-    /// Writes a record, and repeats that through an outage that the lease survives. Without its
-    /// start a job runs nowhere, and without its success it may run again.
+    /// Writes a record, and retries through an outage while the lease is valid. A job whose start
+    /// is not recorded runs nowhere, and one whose success is not recorded may run again.
     pub(super) async fn insist_on_record(
         &self,
         guard: &LockGuard,
@@ -45,7 +45,8 @@ impl Lock {
     ) -> Result<Recorded, InspectError> {
         let end = clock::now() + MAX_OUTAGE;
         loop {
-            // The engine pauses between its own tries, for up to two seconds in total.
+            // No pause is needed here: the engine pauses between its own tries, for up to two
+            // seconds in total.
             let written = self.write_record(guard, name, record, keep).await;
             let may_change = matches!(&written, Err(InspectError::Unanswered(errors))
                 if errors.iter().any(NodeError::is_retryable));
@@ -80,7 +81,8 @@ impl Lock {
     pub(super) async fn restore_record(&self, call: &Call<'_>, earlier: ServerTime) -> Option<()> {
         let guard = self.acquire_unbegun(AcquireKind::IfFree, ONE_ATTEMPT).await.ok()?.ok()?;
         if let Ok(read) = self.read_record(call.name, Some(call.open_for(earlier))).await {
-            // The server that lacks it may not be among those that answered this time.
+            // Write in any case, since the server that lacks the record may not be among those that
+            // answered this time.
             let read = RecordRead { is_missing_somewhere: true, ..read };
             _ = self.write_again(&guard, call, &read).await;
         }
@@ -109,7 +111,7 @@ impl Lock {
         Ok(())
     }
 
-    /// The error of a job whose record could not be read or written.
+    /// Converts a failure to read or write a job's record into the error of its acquisition.
     pub(super) fn not_begun(&self, step: FailedStep, error: InspectError) -> AcquireError {
         match error {
             InspectError::Config { key, error } => AcquireError::Config { key, error },
@@ -131,5 +133,5 @@ impl Lock {
     }
 }
 
-/// How long a caller waits for the servers to take a record: a restart, or a failover.
+/// How long a caller retries writing a record: long enough for a restart or a failover.
 const MAX_OUTAGE: Duration = Duration::from_secs(10);

@@ -48,7 +48,8 @@ pub struct PeriodRun {
     period: Period,
     name: RecordName,
     record: JobRecord,
-    /// Boxed, since it is rarely used, and each answer of `once` has the size of a run.
+    /// The decision that this run is due. Boxed, since it is rarely used, and every result of
+    /// `once` is as large as a `PeriodRun`.
     due: Box<Due>,
     began: ServerTime,
     called_us: u64,
@@ -177,8 +178,8 @@ impl PeriodRun {
         let released = self.guard.release().await;
         Self::judge(&key, recorded)?;
         match released {
-            // The servers write a record only for the holder of the lock, so a loss came later, or
-            // was noticed only here.
+            // The servers write a record only for the holder of the lock. So the lease was lost
+            // after the result was recorded, or only by this client's reckoning.
             Err(ReleaseError::NotHeld(_)) => Ok(()),
             released => released,
         }

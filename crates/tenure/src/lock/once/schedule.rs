@@ -70,7 +70,7 @@ impl Schedule {
     }
 }
 
-/// The latest scheduled time whose grace is over.
+/// Returns the latest scheduled time whose grace period is over.
 fn latest_overdue(calendar: &Calendar, now: SystemTime) -> Option<SystemTime> {
     let latest = calendar.latest(now)?;
     let interval = calendar.next(latest)?.duration_since(latest).ok()?;
@@ -109,7 +109,8 @@ impl Lock {
     /// # }
     /// ```
     pub async fn schedule(&self) -> Result<Option<Schedule>, InspectError> {
-        // In this order, a run that begins between the reads does not look like one of another kind.
+        // Read in this order, so that a scheduled run that begins between the reads is not mistaken
+        // for a run without a schedule.
         let Some(of_any_kind) = self.last_run().await? else { return Ok(None) };
         let read = self.read_record(&RecordName::cron(), None).await?;
         Schedule::of_record(read.record.as_ref(), of_any_kind.fencing_token, read.wall_us)
@@ -125,7 +126,7 @@ fn grace(interval: Duration) -> Duration {
 
 const MIN_GRACE: Duration = Duration::from_secs(5 * 60);
 
-/// A run of the night is reported by the morning.
+/// The longest grace period, so that a missed nightly run is reported by the morning.
 const MAX_GRACE: Duration = Duration::from_secs(6 * 3_600);
 
 #[cfg(test)]

@@ -62,7 +62,8 @@ struct Holds {
     added: Notify,
 }
 
-/// The engine and the key. A hold keeps its engine alive, so no other engine has that identifier.
+/// Identifies a hold by its engine's id and its key. A hold keeps its engine alive, so no other
+/// engine can have that id.
 type HoldId = (usize, LockKey);
 
 struct Hold {
@@ -244,8 +245,9 @@ impl Owner {
         self.holds().get_mut(id).map(|hold| self.enter(id.clone(), hold, wanted))
     }
 
-    /// Makes a new guard this owner's hold. Two of its tasks can get shares at the same time; the
-    /// second one then enters the first hold, and its own share is released.
+    /// Stores a newly acquired guard as this owner's hold, and enters it. Two of the owner's tasks
+    /// can get shares at the same time; the second one then enters the first hold, and its own
+    /// share is released.
     fn add(&self, id: HoldId, guard: LockGuard) -> Result<ReentrantGuard, AcquireError> {
         let wanted = guard.token().share();
         let entered = match self.holds().entry(id.clone()) {
@@ -285,7 +287,7 @@ impl Owner {
         holds.remove(id).map(|hold| hold.guard)
     }
 
-    /// Ignores poisoning: no code of the user runs under this mutex.
+    /// Locks the map of holds. Ignores poisoning, since no code of the user runs under this mutex.
     fn holds(&self) -> MutexGuard<'_, HashMap<HoldId, Hold>> {
         self.0.by_id.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -326,7 +328,7 @@ impl fmt::Debug for Owner {
 #[must_use = "if unused, the lock is left at once"]
 pub struct ReentrantGuard {
     owner: Owner,
-    /// `None` once it has left the hold.
+    /// The hold that this guard has entered; `None` once it has left.
     id: Option<HoldId>,
     lease: Lease,
 }

@@ -90,7 +90,7 @@ impl Owner {
     ) -> Result<Result<ReentrantSetGuard, Missed>, AcquireError> {
         let budget = WaitBudget::begin(wait);
         let entries = entries(set.locks())?;
-        // Keeps the new holds until the next round has entered them.
+        // Keeps the newly acquired locks held until the next pass of the loop has entered them.
         let mut acquired = Vec::new();
         loop {
             let mut members = Vec::new();
@@ -168,7 +168,7 @@ pub struct ReentrantSetGuard {
 }
 
 struct Member {
-    /// Where its key is among the locks that the user gave.
+    /// The indices of this member's key among the locks that the user gave.
     positions: Vec<usize>,
     prefix_len: usize,
     guard: ReentrantGuard,
@@ -239,7 +239,7 @@ impl ReentrantSetGuard {
     ///
     /// # Errors
     ///
-    /// As there.
+    /// As `LockSetGuard::extend`.
     ///
     /// # Cancel safety
     ///
@@ -253,7 +253,7 @@ impl ReentrantSetGuard {
     ///
     /// # Errors
     ///
-    /// As there.
+    /// As `LockSetGuard::revalidate`.
     ///
     /// # Cancel safety
     ///
@@ -267,8 +267,8 @@ impl ReentrantSetGuard {
     ///
     /// # Errors
     ///
-    /// As there, for one of the locks; the others are still left. [`ReleaseError::NotHeld`] comes
-    /// before any other error.
+    /// As `ReentrantGuard::release`, for one of the locks; the others are still left.
+    /// [`ReleaseError::NotHeld`] comes before any other error.
     ///
     /// # Cancel safety
     ///

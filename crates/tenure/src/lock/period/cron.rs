@@ -94,7 +94,8 @@ impl Period {
 }
 
 impl Cron {
-    /// The period of this moment; `None` if a clock is beyond the years that a schedule knows.
+    /// Returns the period that contains the time `wall_us`, or `None` if that time is beyond the
+    /// years that a schedule knows.
     pub(super) fn interval_at(&self, wall_us: u64) -> Option<Interval> {
         let scheduled = self.calendar.scheduled_for(from_unix_us(wall_us), self.tolerance)?;
         let next = self.calendar.next(scheduled)?;
@@ -107,7 +108,7 @@ impl Cron {
         })
     }
 
-    /// This schedule, for the record of a run in this period.
+    /// Returns this schedule in the form that is stored in the record of a run in `interval`.
     pub(super) fn recorded(&self, interval: Interval) -> RecordedCalendar {
         RecordedCalendar::new(self.calendar.expression(), self.calendar.zone(), interval.ends_us)
     }
@@ -124,14 +125,16 @@ impl Cron {
         self.calendar.is_in(&recorded.zone)
     }
 
-    /// The same with a recorded schedule, if this host can read that.
+    /// Returns a copy that follows the `recorded` schedule instead, or `None` if this host cannot
+    /// parse that schedule.
     pub(super) fn by(&self, recorded: &RecordedCalendar) -> Option<Self> {
         let calendar = Calendar::new(&recorded.expression, &recorded.zone).ok()?;
         Some(Self { calendar, tolerance: self.tolerance, former: Vec::new() })
     }
 }
 
-/// Whether a recorded schedule means the same. One that this host cannot read does not.
+/// Whether the `recorded` schedule is equivalent to `calendar`. One that this host cannot parse is
+/// not.
 fn means(calendar: &Calendar, recorded: &RecordedCalendar) -> bool {
     let RecordedCalendar { expression, zone, .. } = recorded;
     // Equal texts save the lookup of the zone.
@@ -144,5 +147,6 @@ pub(super) const KEEP_MISSED: Duration = Duration::from_secs(366 * 86_400);
 
 const DEFAULT_TOLERANCE: Duration = Duration::from_secs(60);
 
-/// A container starts sooner than this, and time zones differ by a quarter of an hour at least.
+/// How late a call must be to count as off schedule, unless its tolerance is larger. A container
+/// starts sooner than this, and time zones differ by a quarter of an hour at least.
 const FAR: Duration = Duration::from_secs(5 * 60);

@@ -44,7 +44,7 @@ enum Which {
 /// One period. Its times are in microseconds since 1970, by the servers' clocks.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Interval {
-    /// Its number in a record.
+    /// The number that identifies the period in a job's record.
     pub(super) number: u64,
     /// When the job is meant to begin.
     pub(super) scheduled_us: u64,
@@ -53,11 +53,11 @@ pub(super) struct Interval {
     ends_us: u64,
 }
 
-/// How a call stands to another schedule in the record of its job.
+/// How a call's schedule relates to a different one in its job's record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(not(feature = "cron"), expect(dead_code, reason = "no call has a schedule"))]
 pub(super) enum OtherSchedule {
-    /// The call takes over from it.
+    /// The recorded schedule is a former one, from which the call takes over.
     Former,
     InSameZone,
     InOtherZone,
@@ -179,12 +179,13 @@ impl Period {
         Ok(())
     }
 
-    /// When a call began that reached the library at this time.
+    /// Returns the time that chooses a call's period: `called_us`, less the delay set by
+    /// `delayed_by`.
     pub(super) fn began_us(&self, called_us: u64) -> u64 {
         called_us.saturating_sub(micros(self.delay))
     }
 
-    /// The period of this moment; `None` for a named period.
+    /// Returns the period that contains the time `wall_us`; `None` for a named period.
     fn interval_at(&self, wall_us: u64) -> Option<Interval> {
         match &self.which {
             Which::Every(length) => {
@@ -242,7 +243,8 @@ impl Period {
         }
     }
 
-    /// The schedule of a record, unless it means the same as this one.
+    /// Returns the schedule in `record`, and how it relates to this one, if both exist and are not
+    /// equivalent.
     pub(super) fn other_schedule_of<'r>(
         &self,
         record: &'r JobRecord,
@@ -263,7 +265,8 @@ impl Period {
         }
     }
 
-    /// The same with the schedule of a record, if it has one that this host can read.
+    /// Returns a copy that follows the schedule in `record` instead. Returns `None` unless both
+    /// have a schedule, and this host can parse the record's.
     pub(super) fn by_schedule_of(&self, record: &JobRecord) -> Option<Self> {
         match (&self.which, record.calendar.as_deref()) {
             #[cfg(feature = "cron")]
@@ -287,14 +290,15 @@ impl Period {
         Some(Duration::from_micros(self.interval_at(wall_us)?.ends_us.saturating_sub(wall_us)))
     }
 
-    /// The longest time since a run can have been recorded in the period of `began_us`.
+    /// Returns an upper bound on how long before `wall_us` a run in the period of `began_us` can
+    /// have been recorded.
     pub(super) fn open_for(&self, began_us: u64, wall_us: u64) -> Ttl {
         let span = if let Which::Named { keep, .. } = self.which {
             keep
         } else {
             let begins_us =
                 self.interval_at(began_us).map_or(began_us, |interval| interval.begins_us);
-            // The clocks of the servers may differ by this much.
+            // Add a second, since the clocks of the servers may differ by that much.
             Duration::from_micros(wall_us.saturating_sub(begins_us)) + MIN_PERIOD
         };
         Ttl::new(span).unwrap_or(Ttl::MIN_TTL)
@@ -318,8 +322,8 @@ impl Period {
         Ttl::new(keep.max(MIN_PERIOD)).unwrap_or(Ttl::MIN_TTL)
     }
 
-    /// The same for an earlier record that is written again. A named period is not remembered for
-    /// longer because of that.
+    /// Like `keep_at`, for an earlier record that is written again. Rewriting does not prolong the
+    /// time for which a named period is remembered.
     pub(super) fn keep_again(&self, record: &JobRecord, wall_us: u64) -> Ttl {
         let Which::Named { keep, .. } = self.which else {
             return self.keep_at(record.period, wall_us);

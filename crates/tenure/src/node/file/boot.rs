@@ -7,7 +7,7 @@ use crate::{
     platform::{BootUnknown, read_boot},
 };
 
-/// The boot, and the offset between this process's clock and the host's.
+/// The id of the host's current boot, and the offset between this process's clock and the host's.
 ///
 /// TTLs run on a clock that starts at boot. A time namespace shifts this clock, so without a
 /// correction two containers on one host would consider each other's leases expired. So all rows

@@ -42,15 +42,16 @@ async fn deliver(waiters: &Waiters, channel: &Channel, socket: &UnixDatagram) ->
                 waiters.deliver(notification);
             }
             if count == MIN_ROOM {
-                // After so many messages in a row the socket may have been full, and others may be
-                // lost.
+                // After this many messages in a row the socket may have been full, and further
+                // messages lost.
                 waiters.wake_all();
             }
         }
     }
 }
 
-/// The longest message: a token's label may have 192 bytes, and the other words are shorter.
+/// The size of the receive buffer, which fits the longest message: a token's label may have 192
+/// bytes, and the other parts are shorter.
 const MAX: usize = 1_024;
 
 /// The minimum number of messages that a Linux socket holds, unless it was configured lower.

@@ -1,8 +1,8 @@
 //! The embedded store: a node in a file, shared by the processes of one host.
 //!
-//! It is the model with its rows in SQLite. On a thread of its own, one transaction loads a row,
-//! changes it by `Row::apply`, and stores it. Only SQLite opens the file, because a process that
-//! closes a file gives up all its locks on it.
+//! The store runs the core's model of a node, with its rows in SQLite. On a thread of its own, one
+//! transaction loads a row, changes it by `Row::apply`, and stores it. Only SQLite opens the file,
+//! because a process that closes a file gives up all its locks on it.
 //!
 //! * *Time* (`boot.rs`). TTLs run on the host's time since boot, and each row names its boot. A
 //!   lease of an earlier boot gets the TTL that it had left at its last write, counted from the

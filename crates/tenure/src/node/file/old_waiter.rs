@@ -1,13 +1,13 @@
-//! Waiters that joined a queue while the store had layout 1.
+//! Recognises waiters that joined a queue while the store still had version 1 of its file layout.
 
 use std::fs;
 
 use tenure_core::Channel;
 
-/// Whether the channel is that of such a waiter, and its process still runs.
+/// Whether `channel` belongs to a waiter of layout 1 whose process still runs.
 ///
-/// It has no socket. Its channel is `tenure:PID.START.RANDOM`, with the time at which the process
-/// started, in ticks since the boot.
+/// Such a waiter has no socket. Its channel is `tenure:PID.START.RANDOM`, with the time at which
+/// the process started, in ticks since the boot.
 pub(super) fn is_alive(channel: &Channel) -> bool {
     let name = std::str::from_utf8(channel.as_bytes()).unwrap_or_default();
     let mut parts = name.strip_prefix("tenure:").unwrap_or_default().split('.');

@@ -33,7 +33,8 @@ pub(super) struct Opened {
     /// This client's socket, from the first time it waits.
     own_socket: Option<OwnSocket>,
     synced: Synced,
-    /// The range of fencing tokens when this client last read it. `None` before its first op.
+    /// The range of fencing tokens that may be granted, as this client last read it. `None` before
+    /// its first op.
     fencing_tokens: Option<FencingTokenRange>,
     /// Whether a transaction has succeeded, so that the settings and the tables exist.
     is_ready: bool,
@@ -52,8 +53,8 @@ pub(super) enum Unopened {
 impl Opened {
     /// Creates the file if necessary, and opens it.
     pub(super) fn new(location: &Location) -> Result<Self, Unopened> {
-        // A forked child has a copy of SQLite's list of the locks that its parent had. With it, the
-        // child would wait for locks that nobody has, and keep others locked.
+        // A forked child has a copy of SQLite's list of its parent's file locks. With that list,
+        // the child would wait for locks that nobody has, and keep others locked.
         static USER: OnceLock<Process> = OnceLock::new();
         if !USER.get_or_init(Process::current).is_current() {
             return Err(Unopened::Forked);
@@ -82,7 +83,8 @@ impl Opened {
         &self.file
     }
 
-    /// What a client locks during a transaction: the file, and the directories for turns.
+    /// Returns the identities of what a client locks during a transaction: the file, and the
+    /// directories whose locks let processes take turns.
     pub(super) fn locked(&self) -> impl Iterator<Item = Identity> {
         self.store_locks.identity().into_iter().chain([self.identity]).chain(self.synced.identity())
     }
@@ -105,7 +107,7 @@ impl Opened {
         Some(socket)
     }
 
-    /// Carries out one op, and syncs what a power loss must not take from it. Waits up to
+    /// Carries out one op, and syncs to disk whatever of it must survive a power loss. Waits up to
     /// `busy_timeout` for other processes.
     pub(super) fn apply(&mut self, op: &Op, busy_timeout: Duration) -> Result<Reply, Fault> {
         self.connection.busy_timeout(busy_timeout)?;
@@ -145,7 +147,8 @@ impl Opened {
         })
     }
 
-    /// Syncs a record that the op has written, or completes one that it has read.
+    /// Syncs a job's record that the op has written. If the op has read a record, substitutes the
+    /// synced copy where that is newer.
     fn sync_records(&self, op: &Op, reply: &mut Reply) -> Result<(), Fault> {
         match (op, reply) {
             (Op::Checked { op, .. }, Reply::Checked { reply, .. }) => {
@@ -173,7 +176,8 @@ impl Opened {
         Ok(())
     }
 
-    /// Checks the file if the host has rebooted, and reads the range of fencing tokens.
+    /// Recovers the file if the host has rebooted, and returns the range of fencing tokens that may
+    /// be granted.
     fn enter_boot(&mut self) -> Result<FencingTokenRange, Fault> {
         let Self { connection, boot, store_locks, synced, .. } = self;
         let recover = || {
@@ -183,7 +187,7 @@ impl Opened {
         if let Some(fencing_tokens) = synced.enter_boot(boot, recover)? {
             return Ok(fencing_tokens);
         }
-        // Nothing is created beside a file that is no store.
+        // Check the file first, so that nothing is created beside a file that is no store.
         let store_lock = store_locks.take()?;
         table::begin(connection, boot)?.commit()?;
         drop(store_lock);
@@ -216,7 +220,7 @@ impl Opened {
         if table.granted.get() > fencing_tokens.ceiling {
             return Ok(Outcome::AboveCeiling(table.granted.get()));
         }
-        // Others wait for a release, and it rarely adds a row.
+        // Clean up old rows, except in a release: others wait for it, and it rarely adds a row.
         if table.wrote.get() && !matches!(op, Op::Release { .. }) {
             table.sweep()?;
         }
@@ -230,7 +234,8 @@ impl Opened {
 /// How the transaction of an op ended.
 enum Outcome {
     Committed(Reply),
-    /// It was rolled back, since it would have granted this fencing token.
+    /// The transaction was rolled back, since it would have granted this fencing token, which is
+    /// above the reserved range.
     AboveCeiling(u64),
 }
 

@@ -36,7 +36,8 @@ impl super::FileNode {
         let deadline = clock::now() + READ_LIMIT;
         // Sending fails if the caller has stopped waiting.
         let work = move |store: &mut Store| drop(answer.send(store.read(&read, deadline)));
-        // Without a thread, the work is dropped, and with it the sender.
+        // If the store's thread is gone, the work is dropped with its sender, so the caller gets an
+        // error.
         drop(self.requests.send(StoreWork::Read(Box::new(work))));
         let gone = NodeError::of_store(&self.name, NodeErrorKind::NoResources);
         Box::pin(async move { answered.await.unwrap_or(Err(gone)) })
@@ -53,5 +54,5 @@ fn sighting(table: &StoredTable<'_>, key: &LockKey) -> Result<Sighting, Fault> {
     Ok(sighting.with_scheduled(table.at, scheduled).with_retirement(table.at, retirement))
 }
 
-/// How long a read waits for its turn among busy clients.
+/// How long a read may wait while other clients keep the store busy.
 const READ_LIMIT: Duration = Duration::from_secs(10);

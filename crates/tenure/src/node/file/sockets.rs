@@ -5,9 +5,9 @@
 //! connecting to it shows whether the client is alive, even from another container that mounts the
 //! directory.
 //!
-//! It is a Unix datagram socket in `FILE-waiters`, named after the client's channel. Waiters read
-//! the store only for the queue poller's rare checks. A client that cannot bind a socket polls,
-//! without a place in the queue.
+//! Each socket is a Unix datagram socket in `FILE-waiters`, named after the client's channel.
+//! Waiters read the store only for the queue poller's rare checks. A client that cannot bind a
+//! socket polls, without joining the queue.
 
 use std::{
     cell::OnceCell,
@@ -27,7 +27,7 @@ pub(super) struct Sockets {
     directory: PathBuf,
 }
 
-/// The path of this client's socket. Dropping this removes it.
+/// The path of this client's socket. Dropping this value removes the socket's file.
 #[derive(Debug)]
 pub(super) struct OwnSocket(PathBuf);
 
@@ -51,7 +51,7 @@ impl Sockets {
         Self { directory: place::beside(file, "-waiters") }
     }
 
-    /// The directory that contains them.
+    /// The directory that contains the sockets.
     pub(super) fn directory(&self) -> &Path {
         &self.directory
     }
@@ -67,8 +67,8 @@ impl Sockets {
         place::make_private(&self.directory).map_err(io::Error::other)?;
         let open = Bound::new(&self.directory)?;
         self.sweep(&open);
-        // It is renamed once it accepts connections. Otherwise another client could take it for
-        // dead and remove it.
+        // Bind the socket under a temporary name, and rename it once it accepts connections.
+        // Otherwise another client could take it for dead and remove it.
         let draft = format!("{DRAFT}{name}");
         let socket = UnixDatagram::bind(open.path(&draft))?;
         socket.set_nonblocking(true)?;
@@ -79,7 +79,8 @@ impl Sockets {
         Ok((OwnSocket(path), socket))
     }
 
-    /// For one transaction: checks whether clients are alive, and sends messages.
+    /// Creates the `Probe` for one transaction, which checks whether clients are alive, and sends
+    /// messages.
     pub(super) fn probe(&self) -> Probe<'_> {
         Probe { sockets: self, open: OnceCell::new() }
     }
@@ -105,7 +106,8 @@ impl Sockets {
 #[derive(Debug)]
 pub(super) struct Probe<'a> {
     sockets: &'a Sockets,
-    /// Opened for the first check, since most transactions need none.
+    /// The sockets' directory. It is opened at the first use, since most transactions do not need
+    /// it.
     open: OnceCell<Option<Bound>>,
 }
 
@@ -121,8 +123,8 @@ impl Probe<'_> {
         true
     }
 
-    /// Sends a message. If the socket is full, the message is lost. The receiver wakes all its
-    /// waiters when it has read so many.
+    /// Sends a message. If the receiver's socket is full, the message is lost, so the receiver
+    /// wakes all its waiters whenever it has read enough messages in a row to have filled it.
     pub(super) fn send(&self, notification: &Notification) {
         if let (Some(name), Some(open)) = (name_of(notification.to()), self.open()) {
             _ = open.socket.send_to(notification.text().as_bytes(), open.path(name));
@@ -175,10 +177,12 @@ fn name_of(channel: &Channel) -> Option<&str> {
 /// The prefix of a socket's name until it accepts connections.
 const DRAFT: &str = ".";
 
-/// Generous, since there are only three system calls between binding and renaming.
+/// How long a socket may keep its temporary name before a sweep may remove it. This is generous,
+/// since only three system calls lie between binding and renaming.
 const MAX_DRAFT: Duration = Duration::from_secs(60);
 
-/// Each check takes a few microseconds. The next client that waits checks more.
+/// The most sockets that one sweep checks. Each check takes a few microseconds, and the next client
+/// that waits sweeps again.
 const MAX_SWEPT: usize = 64;
 
 #[cfg(test)]

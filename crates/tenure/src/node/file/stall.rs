@@ -11,15 +11,15 @@ use tenure_core::Timestamp;
 /// A time in which this client has found a database busy, and nobody has written to it.
 #[derive(Debug, Default)]
 pub(super) struct Stall {
-    /// When it began, and the database's time of modification then.
+    /// When the stall began, and the database's modification time at that moment.
     start: Option<(Timestamp, Option<SystemTime>)>,
-    /// How long it had lasted at the last search.
+    /// How long the stall had lasted at the last search.
     searched_after: Duration,
 }
 
 impl Stall {
-    /// Notes that the database is busy. Returns whether to search now, which is early enough for
-    /// the error of an op with this time limit.
+    /// Records that the database is busy. Returns whether to search for a stopped process now. The
+    /// first search comes early enough for the error of an op with this time `limit`.
     pub(super) fn calls_for_search(
         &mut self,
         now: Timestamp,
@@ -43,14 +43,16 @@ impl Stall {
     }
 }
 
-/// A transaction takes some 100 µs, and a busy host may preempt it for far longer.
+/// The longest stall before the first search. A transaction takes some 100 µs, but a busy host may
+/// preempt it for far longer.
 const MAX_FIRST_SEARCH: Duration = Duration::from_millis(300);
 
-/// An op that has waited behind others may have no time left.
+/// The shortest stall before the first search. It is needed because an op that has waited behind
+/// others may have no time left.
 const MIN_FIRST_SEARCH: Duration = Duration::from_millis(50);
 
-/// Two searches fit into the usual time limit, since `/proc/locks` may be incomplete while it
-/// changes.
+/// The factor by which a stall must grow between two searches. Two searches fit into the usual time
+/// limit, since `/proc/locks` may be incomplete while it changes.
 const GROWTH: u32 = 3;
 
 #[cfg(test)]

@@ -38,7 +38,7 @@ pub(super) struct Store {
     opened: Option<Opened>,
     stall: Stall,
     obstacle: Arc<Obstacle>,
-    /// Receives this client's sockets.
+    /// Passes each socket that this client binds to the task that reads its notifications.
     listener: mpsc::UnboundedSender<UnixDatagram>,
 }
 
@@ -61,8 +61,9 @@ impl Store {
         let mut kept = None;
         loop {
             let opened = opened(&mut self.opened, &self.name, &self.location)?;
-            // Others would remove a waiter without a socket from the queue. Most acquisitions need
-            // no socket, since the lock is free.
+            // Do not join the queue until this client has a socket, since other clients would
+            // remove a waiter without one. Most acquisitions need no socket, because the lock is
+            // free.
             if let Op::Acquire { waiter_info, .. } = &mut op
                 && !opened.is_listening()
             {
@@ -100,7 +101,7 @@ impl Store {
             if !fault.is_busy() || is_over {
                 let file = opened.file().clone();
                 let mut error = self.error(fault, &file);
-                // It is written before it is synced.
+                // A record is written before it is synced, so it may exist despite the error.
                 if matches!(op, Op::WriteRecord(_)) {
                     error = error.maybe_applied();
                 }
@@ -121,7 +122,8 @@ impl Store {
         deadline: Timestamp,
     ) -> Result<T, NodeError> {
         loop {
-            // An op waits for its turn, and checks the file if it is new to this client.
+            // Run an op first: it waits until the store is free, and checks the file if that is new
+            // to this client.
             self.apply(Op::Clock, deadline)?;
             let opened = opened(&mut self.opened, &self.name, &self.location)?;
             match opened.read(read) {
@@ -197,11 +199,13 @@ pub(super) fn busy_timeout(op: &Op) -> Duration {
     }
 }
 
-/// Enough for five hundred processes to have a turn on the busiest host.
+/// The extra time for ops that must not be abandoned. It is enough for five hundred processes to
+/// have a turn on the busiest host.
 const MAX_LOAD: Duration = Duration::from_secs(30);
 
-/// How long SQLite itself retries. Only clients without a turn can be in its way.
+/// The longest time for which SQLite itself retries a busy database. Only clients that have not
+/// taken a turn (see `StoreLocks`) can be in its way.
 const MAX_BUSY: Duration = Duration::from_millis(25);
 
-/// The minimum, so that the last attempt also retries.
+/// The shortest time for which SQLite retries, so that even the last attempt does.
 const MIN_BUSY: Duration = Duration::from_millis(5);

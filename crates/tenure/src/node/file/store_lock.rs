@@ -81,13 +81,14 @@ pub(super) fn pauses(op: &Op) -> Backoff {
     Backoff::new(FIRST_PAUSE, longest)
 }
 
-/// As long as a few transactions.
+/// The first pause between two attempts. It is as long as a few transactions.
 const FIRST_PAUSE: Duration = Duration::from_millis(1);
 
-/// For ops that shorten the queue for others.
+/// The longest pause for urgent ops such as releases, which shorten the queue for others.
 const MAX_URGENT_PAUSE: Duration = Duration::from_millis(10);
 
-/// An attempt takes some 20 µs, so five hundred clients use 5 % of a core.
+/// The longest pause for other ops. An attempt takes some 20 µs, so five hundred clients use 5 % of
+/// a core.
 const MAX_PAUSE: Duration = Duration::from_millis(200);
 
 #[cfg(test)]

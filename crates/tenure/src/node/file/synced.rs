@@ -36,7 +36,7 @@ pub(super) struct Synced {
 /// The range of the fencing tokens of one boot.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct FencingTokenRange {
-    /// No fencing token of an earlier boot was larger.
+    /// An upper bound on the fencing tokens of all earlier boots.
     pub(super) floor: u64,
     /// No larger fencing token is granted until a higher ceiling is on the disk.
     pub(super) ceiling: u64,
@@ -47,13 +47,14 @@ impl Synced {
         Self { directory: place::beside(file, "-synced") }
     }
 
-    /// What a client locks during a transaction.
+    /// The identity of the directory that a client locks during a transaction on the synced
+    /// database.
     pub(super) fn identity(&self) -> Option<Identity> {
         place::identity(&self.directory).ok()
     }
 
-    /// Reads the range of this boot; `None` if nothing has been synced yet. The first call after a
-    /// reboot runs `recover`, while the other clients wait for their turn.
+    /// Reads this boot's range of fencing tokens; `None` if nothing has been synced yet. The first
+    /// call after a reboot runs `recover`, while the other clients wait for their turn.
     pub(super) fn enter_boot(
         &self,
         boot: &Boot,
@@ -62,7 +63,8 @@ impl Synced {
         if !self.exists() {
             return Ok(None);
         }
-        // Its faults are those of the table of locks.
+        // Keep a fault of `recover` apart: it concerns the table of locks, and not the synced
+        // database.
         let mut unrecovered = None;
         let fencing_tokens = self.transact(|transaction| {
             let Some((written_in, fencing_tokens)) = read_fencing_tokens(transaction)? else {
@@ -120,7 +122,8 @@ impl Synced {
         self.transact(|transaction| {
             transaction.execute("DELETE FROM records WHERE ends_us < ?1", [signed(wall_us)])?;
             for (key, record, keep) in records {
-                // This process may have been stopped since it held the lock.
+                // Do not overwrite a newer record: this process may have been stopped since it held
+                // the lock.
                 let kept = read_record(transaction, key, wall_us)?;
                 if kept.is_some_and(|kept| kept.is_newer_than(record)) {
                     continue;
@@ -183,7 +186,7 @@ impl Synced {
     }
 }
 
-/// The range, and the boot that it belongs to.
+/// Reads the id of a boot and its range of fencing tokens, if they have been stored.
 fn read_fencing_tokens(
     transaction: &Transaction<'_>,
 ) -> Result<Option<(String, FencingTokenRange)>, Fault> {
@@ -237,8 +240,8 @@ fn record_sum(key: &LockKey, record: &[u8], ends_us: i64) -> i64 {
 }
 
 /// How far the ceiling is raised above a fencing token. Fencing tokens follow the clock, so grants
-/// cost one sync in this time, and after a quicker reboot fencing tokens are ahead of the clock for
-/// the rest of it.
+/// cost one sync in this time. If a reboot takes less than this time, fencing tokens may be ahead
+/// of the clock for the rest of it.
 const RESERVED_US: u64 = 60_000_000;
 
 const VERSION: i64 = 1;

@@ -15,7 +15,7 @@ use crate::error::NodeError;
 /// What the store's thread is asked to do.
 pub(super) enum StoreWork {
     Op(Box<StoreRequest>),
-    /// Reads the store, and answers by itself.
+    /// A function that reads the store, and sends the answer to its caller itself.
     Read(Box<dyn FnOnce(&mut Store) + Send>),
 }
 

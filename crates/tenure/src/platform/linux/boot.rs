@@ -10,7 +10,7 @@ use rustix::fs::{AtFlags, StatxAttributes, StatxFlags, fstatfs, statx};
 /// Why the store cannot distinguish leases of this boot from those of an earlier one.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum BootUnknown {
-    /// For example by `nspawn` or `LXC`.
+    /// Something is mounted over a kernel file, for example by `nspawn` or `LXC`.
     #[error(
         "something is mounted over {0}, so a container's boot cannot be compared with its host's; \
          use a server, or a store outside the container"
@@ -30,7 +30,7 @@ pub(crate) enum BootUnknown {
 }
 
 impl BootUnknown {
-    /// The error of the system that caused this one.
+    /// The I/O error that caused this error, if any.
     pub(crate) const fn io(&self) -> Option<&std::io::Error> {
         match self {
             Self::Io(_, error) => Some(error),

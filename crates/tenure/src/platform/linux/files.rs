@@ -40,7 +40,7 @@ pub(crate) fn is_mount_point(path: &Path) -> bool {
     stat.is_ok_and(|stat| stat.stx_attributes.contains(StatxAttributes::MOUNT_ROOT))
 }
 
-/// Opens a directory only to name it.
+/// The flags for opening a directory only to refer to it, and not to read it.
 pub(crate) const DIRECTORY: OFlags = OFlags::DIRECTORY.union(OFlags::PATH);
 
 /// A short path to an open directory.
@@ -49,7 +49,8 @@ pub(crate) fn short_path(directory: &OwnedFd) -> Option<PathBuf> {
     Some(format!("/proc/self/fd/{}", directory.as_raw_fd()).into())
 }
 
-/// Magic numbers from linux/magic.h and the headers of the file systems.
+/// The magic numbers of the file systems that are known to be local, from linux/magic.h and the
+/// file systems' own headers.
 const LOCAL: [u32; 13] = [
     0xef53,      // ext2, ext3, ext4
     0x5846_5342, // xfs

@@ -13,10 +13,11 @@ pub(crate) fn process_mark() -> Option<u64> {
     mark().map(marked)
 }
 
-/// The number in the page, which is set on the first call. It is unique among a process and its
-/// descendants.
+/// Returns the number in `mark`, and assigns one at the first call in each process. It is unique
+/// among a process and its descendants.
 fn marked(mark: &AtomicU64) -> u64 {
-    /// `fork` copies this, unlike the page, so a child continues counting.
+    /// The last number assigned. `fork` copies this, unlike the wiped page, so a child continues
+    /// counting.
     static LAST: AtomicU64 = AtomicU64::new(0);
     match mark.load(Ordering::Relaxed) {
         0 => {

@@ -15,7 +15,8 @@ pub(crate) fn file_in_memory(bytes: &[u8]) -> io::Result<(File, PathBuf)> {
     let mut file = File::from(memfd_create("tenure", MemfdFlags::CLOEXEC)?);
     fchmod(&file, Mode::RUSR)?;
     file.write_all(bytes)?;
-    // Not the process id: `/proc` may belong to another namespace.
+    // Resolve `/proc/self` instead of using the process id, since `/proc` may belong to another PID
+    // namespace.
     let process = Path::new("/proc").join(fs::read_link("/proc/self")?);
     let path = process.join("fd").join(file.as_raw_fd().to_string());
     Ok((file, path))

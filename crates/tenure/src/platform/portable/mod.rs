@@ -18,12 +18,13 @@ pub(crate) use super::polling_alarm::PollingAlarm as SystemAlarm;
 /// systems it may stop, so a lease may seem valid after a suspend.
 pub(crate) const LEASE_CLOCK: ClockId = ClockId::Monotonic;
 
-/// No mark survives a fork, so the process id must identify the process.
+/// Always `None`: this system has no memory that a fork wipes, so the process id must identify the
+/// process.
 pub(crate) const fn process_mark() -> Option<u64> {
     None
 }
 
-/// Other processes have no path to a file in the memory of this one.
+/// Always fails: on this system, other processes have no path to a file in the memory of this one.
 pub(crate) fn file_in_memory(_bytes: &[u8]) -> io::Result<(File, PathBuf)> {
     Err(io::ErrorKind::Unsupported.into())
 }

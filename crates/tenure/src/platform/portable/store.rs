@@ -16,7 +16,7 @@ use rustix::fs::OFlags;
 pub(crate) struct BootUnknown;
 
 impl BootUnknown {
-    /// The error of the system that caused this one.
+    /// Always `None`, since no I/O error causes this error here.
     #[expect(clippy::unused_self, reason = "there is one on Linux")]
     pub(crate) const fn io(&self) -> Option<&io::Error> {
         None
@@ -36,7 +36,7 @@ pub(crate) fn create(file: &Path, mode: u32) -> io::Result<()> {
     }
 }
 
-/// The type of the file system, since none is known to be local.
+/// Always reports a foreign file system, since none is known to be local here.
 #[expect(clippy::unnecessary_wraps, reason = "it fails on Linux")]
 pub(crate) fn foreign_file_system(_: &Path) -> io::Result<Option<String>> {
     Ok(Some("of a system that this version does not know".into()))
@@ -46,10 +46,10 @@ pub(crate) fn is_mount_point(_: &Path) -> bool {
     false
 }
 
-/// Opens a directory only to name it.
+/// The flags for opening a directory only to refer to it.
 pub(crate) const DIRECTORY: OFlags = OFlags::DIRECTORY;
 
-/// There is no shorter path.
+/// Always `None`: this system has no short path to an open directory.
 pub(crate) fn short_path(_: &OwnedFd) -> Option<PathBuf> {
     None
 }

@@ -12,19 +12,21 @@ use std::{
     },
 };
 
-/// A bit for each descriptor below 2^20, which is Linux's default for the highest limit. No mutex,
-/// since a child could find it locked. Pages that are never written take no memory.
+/// The sockets to close in a forked child: a bit for each descriptor below 2^20, which is Linux's
+/// default for the highest limit. No mutex, since a child could find it locked. Pages that are
+/// never written take no memory.
 static MARKS: [AtomicU64; WORDS] = [const { AtomicU64::new(0) }; WORDS];
 
-/// How many of those words have ever had a mark.
+/// How many leading words of `MARKS` may contain a mark.
 static USED: AtomicUsize = AtomicUsize::new(0);
 
 const WORDS: usize = (1 << 20) / 64;
 
-/// Marks a socket until this is dropped, which must happen before the socket is closed.
+/// Marks a socket to be closed in forked children. This value must be dropped before the socket is
+/// closed.
 ///
 /// Only the engine's thread may own the socket. A child lacks that thread, so nothing there closes
-/// the number a second time.
+/// the descriptor a second time.
 #[derive(Debug)]
 pub(crate) struct CloseOnFork(usize);
 
@@ -55,7 +57,7 @@ impl Drop for CloseOnFork {
     }
 }
 
-/// Runs in the child, before `fork` returns there.
+/// Closes all marked sockets. Runs in the child, before `fork` returns there.
 extern "C" fn close_marked() {
     let used = MARKS.iter().take(USED.load(Ordering::SeqCst));
     for (first, word) in (0..).step_by(64).zip(used) {

@@ -44,7 +44,8 @@ pub(crate) fn open_pipe(path: &Path) -> io::Result<File> {
     Ok(file)
 }
 
-/// Enough for a writer that was started together with this process.
+/// How long to wait for the writer of a named pipe. It is enough for one that was started together
+/// with this process.
 const WRITER_LIMIT: Timespec = Timespec { tv_sec: 5, tv_nsec: 0 };
 
 /// The permission of all other users to read a file.

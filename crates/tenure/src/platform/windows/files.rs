@@ -6,12 +6,12 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// Access control lists are not examined, so no file gets a warning.
+/// Always false: access control lists are not examined, so no file gets a warning.
 pub(crate) const fn is_public(_metadata: &Metadata) -> bool {
     false
 }
 
-/// No pipe is ever read, so none has to be recognized.
+/// Returns a constant: no pipe is ever read on Windows, so none has to be recognized.
 pub(crate) const fn file_identity(_metadata: &Metadata) -> (u64, u64) {
     (0, 0)
 }
@@ -26,7 +26,7 @@ pub(crate) fn open_pipe(_path: &Path) -> io::Result<File> {
     Err(io::Error::other("it is not a regular file"))
 }
 
-/// Other processes have no path to a file in the memory of this one.
+/// Always fails: on Windows, other processes have no path to a file in the memory of this one.
 pub(crate) fn file_in_memory(_bytes: &[u8]) -> io::Result<(File, PathBuf)> {
     Err(io::ErrorKind::Unsupported.into())
 }

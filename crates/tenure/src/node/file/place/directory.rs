@@ -22,7 +22,8 @@ pub(super) fn real(directory: &Path) -> Result<PathBuf, Unfit> {
     let mut rest: VecDeque<OsString> = names(directory).collect();
     let mut at = PathBuf::from("/");
     let mut links = 0;
-    // A directory that only this user and root can enter. Nobody else reaches anything in it.
+    // A directory seen so far that only this user and root can enter. Nobody else can reach
+    // anything in it.
     let mut closed = None;
     check(&at, &metadata(&at)?, true)?;
     while let Some(name) = rest.pop_front() {
@@ -67,8 +68,9 @@ fn names(path: &Path) -> impl Iterator<Item = OsString> {
     })
 }
 
-/// Checks that only this user and root can rename the entries of a directory. `is_open`: others may
-/// reach it. If they can write to it, as to /tmp, the sticky bit prevents that.
+/// Checks that only this user and root can rename the entries of a directory. `is_open` says
+/// whether others may reach it. If they can also write to it, as to /tmp, it must have the sticky
+/// bit.
 fn check(directory: &Path, metadata: &fs::Metadata, is_open: bool) -> Result<(), Unfit> {
     if !is_trusted(metadata.uid()) {
         return Err(Unfit::Owner(directory.to_owned(), metadata.uid()));
@@ -144,8 +146,8 @@ fn is_private_group(metadata: &fs::Metadata) -> bool {
         && private_group(user, metadata.gid(), &read("/etc/passwd"), &read("/etc/group"))
 }
 
-/// Reads `/etc/passwd` and `/etc/group`. Never true for root's group, which often has other
-/// members.
+/// Whether `group` is the private group of `user`, given the contents of `/etc/passwd` and
+/// `/etc/group`. Never true for root, whose group often has other members.
 fn private_group(user: u32, group: u32, accounts: &str, groups: &str) -> bool {
     let field = |line: &str, number| line.split(':').nth(number).unwrap_or_default().to_owned();
     let is_number = |text: &str, number: u32| text.parse() == Ok(number);
@@ -161,7 +163,7 @@ fn private_group(user: u32, group: u32, accounts: &str, groups: &str) -> bool {
         && (members.is_empty() || members == name)
 }
 
-/// The same limit as in Linux.
+/// The most symbolic links that are followed in one path, as in Linux.
 const MAX_LINKS: usize = 40;
 
 #[cfg(test)]

@@ -1,10 +1,10 @@
-//! Why a place is not safe for a store.
+//! The reasons why a path is not safe for the embedded store.
 
 use std::{io, path::PathBuf};
 
 use crate::error::{NodeErrorKind, is_shortage};
 
-/// Why a place is not safe for a store, and what to do.
+/// Why a path is not safe for the embedded store. Most messages also say what to do.
 #[derive(Debug, thiserror::Error)]
 pub(in crate::node::file) enum Unfit {
     #[error(

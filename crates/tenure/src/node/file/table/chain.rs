@@ -16,7 +16,8 @@ use super::{
 #[derive(Debug)]
 pub(super) enum Found {
     Here(StoredLock),
-    /// The key has no row. This is the row before it, which proves that.
+    /// The key has no row. These are the key and the row before it, whose link to the next key
+    /// proves that.
     After(Vec<u8>, StoredLock),
 }
 
@@ -50,7 +51,7 @@ impl Chain<'_> {
         expected.map_or(Ok(()), |missing| Err(damaged(&missing)))
     }
 
-    /// At most `most` rows from this key on, of which none is missing.
+    /// Returns at most `most` consecutive rows, from the key `first` on. Fails if one is missing.
     pub(super) fn rows_from(
         self,
         first: &[u8],
@@ -91,7 +92,7 @@ impl Chain<'_> {
         write(&mut self.0.prepare(PUT)?, key, record)
     }
 
-    /// Inserts a row after the one before it.
+    /// Inserts a row, and links it after the given preceding row.
     pub(super) fn insert(
         self,
         (before, mut record_before): (Vec<u8>, StoredLock),

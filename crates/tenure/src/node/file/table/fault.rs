@@ -12,8 +12,8 @@ use crate::{
 /// Why a transaction failed. It changed nothing in the store.
 #[derive(Debug)]
 pub(in crate::node::file) enum Fault {
-    /// An error of SQLite, and its kind, determined at once: a moment later there may be free
-    /// descriptors again.
+    /// An error of SQLite, and its kind. The kind is determined at once, since a shortage of file
+    /// descriptors may be over a moment later.
     Sql(SqlError, NodeErrorKind),
     /// Other clients are using the store.
     Busy,
@@ -23,7 +23,7 @@ pub(in crate::node::file) enum Fault {
     Unusable(String),
     /// A file is missing or not safe.
     Place(Unfit),
-    /// The fault is that of the synced database at this path.
+    /// A fault of the synced database at this path, and not of the table of locks.
     Synced(Box<Self>, PathBuf),
 }
 
@@ -61,7 +61,7 @@ enum Cause {
 }
 
 impl Fault {
-    /// A later version of tenure has written the file.
+    /// Returns the fault for a file that a later version of tenure has written.
     pub(in crate::node::file) fn later_layout(found: i64, known: i64) -> Self {
         Self::Unusable(format!(
             "a later version of tenure wrote it in layout {found}, and this version reads layouts \
@@ -79,7 +79,8 @@ impl Fault {
         self.kind() == NodeErrorKind::Busy
     }
 
-    /// The database that has the fault, given the store's file.
+    /// Returns the path of the database that has the fault: the synced one, or else the store's
+    /// `file`.
     pub(in crate::node::file) fn database<'a>(&'a self, file: &'a Path) -> &'a Path {
         match self {
             Self::Synced(_, synced) => synced,
@@ -129,7 +130,7 @@ fn kind(error: &SqlError) -> NodeErrorKind {
     match error.sqlite_error_code() {
         Some(ErrorCode::DatabaseBusy | ErrorCode::DatabaseLocked) => NodeErrorKind::Busy,
         Some(ErrorCode::DiskFull) => NodeErrorKind::DiskFull,
-        // SQLite does not report the reason.
+        // SQLite does not report the reason, so check whether this process is short of resources.
         Some(ErrorCode::CannotOpen | ErrorCode::SystemIoFailure)
             if is_shortage(&std::io::Error::other("unknown")) =>
         {

@@ -41,9 +41,10 @@ pub(super) fn convert(
     Ok(())
 }
 
-/// Layout 1 has times on the clock of the process that wrote them. If this process's clock is
-/// behind the host's, a lease that it considers valid would count as expired after the conversion.
-/// Its end cannot be moved either, since the holder would take the later end for a renewal.
+/// Refuses the conversion while a lock is held, if this process's clock is behind the host's.
+/// Layout 1 has times on the clock of the process that wrote them, so a lease that it considers
+/// valid would count as expired after the conversion. Its end cannot be moved either, since the
+/// holder would take the later end for a renewal.
 fn check_clock(transaction: &Transaction<'_>, boot: &Boot) -> Result<(), Fault> {
     let Some(own_ms) = boot.own_time_if_behind() else { return Ok(()) };
     let sql = "SELECT EXISTS (SELECT * FROM locks WHERE boot = ?1 AND token_ends_ms >= ?2)";
@@ -86,7 +87,7 @@ fn locks(transaction: &Transaction<'_>, boot: &Boot) -> Result<Vec<(Vec<u8>, Sto
     let earliest_now = boot.own_time_if_behind().map_or(now, signed);
     let locks = select.query_map(params![boot.id(), earliest_now], read)?;
     let mut locks: Vec<(Vec<u8>, _)> = locks.collect::<Result<_, _>>()?;
-    // Nobody can ask for a key that has been reserved since.
+    // Drop the keys that have become reserved since layout 1, which nobody can ask for.
     locks.retain(|(key, _)| wire::row_key(key).is_ok());
     Ok(locks)
 }
@@ -107,8 +108,8 @@ fn copy_queues(transaction: &Transaction<'_>) -> Result<(), Fault> {
     Ok(())
 }
 
-/// The one write that an old process could still make is to delete expired rows. It would not
-/// unlink them first, and the gaps would count as damage.
+/// A trigger that stops an old process from deleting expired rows, the one write that it could
+/// still make. It would not unlink them first, and the gaps would count as damage.
 const KEEP_CHAIN: &str = "\
 CREATE TRIGGER keep_chain BEFORE DELETE ON locks
 WHEN OLD.key = (SELECT next FROM locks WHERE key < OLD.key ORDER BY key DESC LIMIT 1)

@@ -11,10 +11,10 @@ use super::{Fault, Members, chain::damaged, sum};
 /// The shares of one lock, as stored.
 #[derive(Debug)]
 pub(super) struct StoredGroup {
-    /// The boot whose clock the times refer to. An earlier version takes over the lock's row after
-    /// a reboot without this one, so the two may differ.
+    /// The boot whose clock the times refer to. It may differ from that of the lock's row, since
+    /// after a reboot an earlier version of tenure converts only the lock's row.
     pub(super) boot: String,
-    /// When it was written, in milliseconds. That shows how long each share had left.
+    /// When this row was written, in milliseconds. That shows how long each share had left.
     pub(super) written_ms: i64,
     pub(super) members: Members,
 }
@@ -77,7 +77,8 @@ fn group_sum(key: &[u8], boot: &str, written_ms: i64, members: &[u8]) -> i64 {
     sum([Some(key), Some(boot.as_bytes()), Some(&written_ms.to_le_bytes()), Some(members)])
 }
 
-/// The trigger also runs in earlier versions, so no row outlives that of its lock.
+/// Creates the table of shares, with a trigger that deletes a row together with its lock's row. The
+/// trigger also runs in earlier versions of tenure.
 const TABLE: &str = "\
 CREATE TABLE IF NOT EXISTS shares (
     key BLOB PRIMARY KEY,

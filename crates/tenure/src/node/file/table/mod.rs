@@ -30,7 +30,7 @@ pub(super) struct StoredTable<'a> {
     /// Whether a channel has a subscriber.
     pub(super) present: &'a dyn Fn(&Channel) -> bool,
     pub(super) wrote: Cell<bool>,
-    /// No fencing token of an earlier boot was larger.
+    /// An upper bound on the fencing tokens of all earlier boots.
     pub(super) floor: u64,
     /// The largest fencing token that this transaction has granted.
     pub(super) granted: Cell<u64>,
@@ -92,9 +92,9 @@ impl StoredTable<'_> {
         Ok(KeyPage { keys: in_use.map(|(key, _)| key).collect(), next })
     }
 
-    /// Like [`StoredTable::with`], for a step that may grant the lock. Its fencing token is above
-    /// the floor, even if a power loss has taken the last fencing token, and the clock is behind
-    /// it.
+    /// Like [`StoredTable::with`], for a step that may grant the lock. The grant's fencing token is
+    /// above `floor`, even if a power loss has erased the lock's last fencing token and the clock
+    /// is behind that token.
     pub(super) fn with_grant<T>(
         &self,
         key: &LockKey,
@@ -113,7 +113,8 @@ impl StoredTable<'_> {
                 Some(fencing_token) if Some(fencing_token) != before => {
                     self.granted.set(self.granted.get().max(fencing_token.unsigned_abs()));
                 }
-                // Without a grant, the floor is not the fencing token of the holder.
+                // Nothing was granted, so restore the stored fencing token: the floor is not the
+                // holder's.
                 _ if before != own.as_ref().and_then(fencing_token) => row.fence = own,
                 _ => {}
             }
@@ -155,8 +156,9 @@ impl StoredTable<'_> {
         })
     }
 
-    /// Converts a row from another boot to the clock of this one. It is unknown how long ago that
-    /// boot ended, so a lease gets the full time that it had left when it was last written.
+    /// Converts a row from another boot to the clock of this one, and returns whether it did. It is
+    /// unknown how long ago that boot ended, so a lease gets the full time that it had left when it
+    /// was last written.
     fn adopt(&self, found: &Found, row: &mut Row) -> bool {
         let Found::Here(record) = found else { return false };
         if record.boot.as_deref() == Some(self.boot) {
@@ -283,7 +285,7 @@ pub(super) const OPEN: OpenFlags = OpenFlags::SQLITE_OPEN_READ_WRITE
     .union(OpenFlags::SQLITE_OPEN_NO_MUTEX)
     .union(OpenFlags::SQLITE_OPEN_NOFOLLOW);
 
-/// The members of a sorted set, each after its score.
+/// The members of a sorted set, as pairs of score and member.
 type Members = BTreeSet<(u64, Vec<u8>)>;
 
 fn members(set: Option<&Stored>) -> &Members {

@@ -67,7 +67,7 @@ impl StoredLock {
 pub(in crate::node::file) fn sum<'a>(fields: impl IntoIterator<Item = Option<&'a [u8]>>) -> i64 {
     let mut hasher = crc32fast::Hasher::new();
     for field in fields {
-        // More than the length of any field.
+        // An absent field gets a length that no real field has.
         let length = field.map_or(u64::MAX, |field| field.len() as u64);
         hasher.update(&length.to_le_bytes());
         hasher.update(field.unwrap_or_default());

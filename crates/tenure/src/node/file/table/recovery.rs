@@ -17,12 +17,13 @@ use super::{
 };
 use crate::node::file::boot::Boot;
 
-/// Leaves an intact table. Returns the largest fencing token in it.
+/// Checks the table, and repairs it if needed. Returns the largest fencing token in it.
 ///
 /// # Errors
 ///
-/// The damage, if a row was written in this boot. An earlier version of tenure has then used the
-/// store since the reboot, and the row of a live holder may be among the damaged ones.
+/// Returns the damage unrepaired if a row was written in this boot. An earlier version of tenure
+/// has then used the store since the reboot, and the row of a live holder may be among the damaged
+/// ones.
 pub(in crate::node::file) fn recover(
     connection: &mut Connection,
     boot: &Boot,
@@ -49,7 +50,8 @@ fn check(connection: &mut Connection, boot: &Boot) -> Result<u64, Fault> {
     }
     Chain(&transaction).check()?;
     check_groups(&transaction)?;
-    // Their waiters have ended, and their entries may be older than their rows.
+    // Delete the queues of earlier boots: their waiters have ended, and their entries may be older
+    // than their locks' rows.
     let sql = "DELETE FROM queue WHERE key NOT IN (SELECT key FROM locks WHERE boot = ?1)";
     transaction.execute(sql, [boot.id()])?;
     let largest: Option<i64> = ask(&transaction, "SELECT max(number) FROM locks")?;
@@ -88,7 +90,8 @@ fn salvage(connection: &Connection) -> Result<BTreeMap<Vec<u8>, StoredLock>, Fau
     Ok(intact)
 }
 
-/// The groups of these rows that can be read. Frees the locks of the others.
+/// Returns the groups of shares of these rows that can still be read. Frees the locks whose groups
+/// are damaged.
 fn salvage_groups(
     connection: &Connection,
     rows: &mut BTreeMap<Vec<u8>, StoredLock>,

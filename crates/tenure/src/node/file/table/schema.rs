@@ -46,8 +46,8 @@ fn prepare(transaction: &Transaction<'_>, boot: &Boot) -> Result<(), Fault> {
     Ok(())
 }
 
-/// Overwriting the journal in place takes fewer system calls than deleting it. Deleted rows are
-/// overwritten, so that a damaged byte cannot bring back an old one.
+/// The settings of each connection. Overwriting the journal in place takes fewer system calls than
+/// deleting it. Deleted rows are overwritten, so that a damaged byte cannot bring back an old one.
 const SETTINGS: &str =
     "PRAGMA synchronous=OFF; PRAGMA secure_delete=ON; PRAGMA journal_mode=PERSIST";
 
