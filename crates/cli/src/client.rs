@@ -33,7 +33,7 @@ pub(crate) fn connect_silently(server: &ServerArgs) -> Result<Client, Failure> {
     builder(server).clone().connect().map_err(|error| of_config(&error))
 }
 
-/// Refuses the path of a store that does not exist, for a command that only looks. The client would
+/// Refuses the path of a store that does not exist, for a command that only reads. The client would
 /// create the store, and find every lock free. `--local` cannot be mistyped, so it passes.
 ///
 /// # Errors
@@ -73,8 +73,8 @@ pub(crate) fn lock(client: &Client, key: &OsStr, share: Option<Share>) -> Lock {
     }
 }
 
-/// The addresses for another process. Each contains its own password file, so that no other server
-/// gets the password.
+/// Returns the addresses to pass to a child process. Each address names its own password file, so
+/// that no other server gets the password.
 pub(crate) fn addresses_for_command(server: &ServerArgs) -> String {
     builder(server).absolute_addresses()
 }

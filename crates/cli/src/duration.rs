@@ -80,7 +80,8 @@ pub(crate) fn ms(span: Duration) -> u64 {
     u64::try_from(span.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// With less, there is no time to end a command that has lost its lock.
+/// The shortest TTL for a command. With less, there is no time to end a command that has lost its
+/// lock.
 const MIN_TTL: Duration = Duration::from_millis(500);
 
 /// Nanoseconds in a second.

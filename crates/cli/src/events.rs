@@ -24,8 +24,8 @@ use crate::{
     system::{ENDING, Moment, SystemTimer, is_ignored, receive},
 };
 
-/// Lets signals end the tool until [`Events::watch`], even if it is the first process of a
-/// container. The kernel discards the signals that such a process does not handle.
+/// Lets signals end the process until [`Events::watch`] is called, even if it is the first process
+/// of a container. The kernel discards the signals that such a process does not handle.
 pub(crate) fn end_by_signals() {
     if std::process::id() != 1 {
         return;
@@ -45,7 +45,7 @@ static ARE_UNWATCHED: AtomicBool = AtomicBool::new(true);
 pub(crate) enum Event {
     /// A future that was polled should be polled again.
     Woken,
-    /// The tool received a signal.
+    /// The process received this signal.
     Signal(i32),
 }
 
@@ -70,7 +70,7 @@ impl Events {
     ///
     /// # Errors
     ///
-    /// Those of the operating system.
+    /// An error of the operating system.
     pub(crate) fn watch() -> io::Result<Self> {
         let (reader, writer) = UnixStream::pair()?;
         writer.set_nonblocking(true)?;
@@ -95,11 +95,11 @@ impl Events {
         })
     }
 
-    /// Receives one more signal, unless the tool was started with it ignored.
+    /// Also receives this signal from now on, unless the process was started with it ignored.
     ///
     /// # Errors
     ///
-    /// Those of the operating system.
+    /// An error of the operating system.
     pub(crate) fn watch_also(&self, signal: i32) -> io::Result<()> {
         if is_ignored(signal) {
             return Ok(());
@@ -168,9 +168,9 @@ impl Events {
     }
 }
 
-/// The signals that end a wait for the lock, and that are forwarded to the command, unless the tool
-/// was started with them ignored. To handle the real-time signals too would take 0.1 ms at each
-/// start.
+/// Returns the signals that end a wait for the lock, and that are forwarded to the command, except
+/// those that were ignored when tenure started. Handling the real-time signals too would take 0.1
+/// ms at each start.
 fn ending() -> impl Iterator<Item = i32> {
     ENDING.iter().copied().filter(|signal| !is_ignored(*signal))
 }

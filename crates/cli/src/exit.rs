@@ -1,4 +1,4 @@
-//! The tool's own exit codes. All others are those of the command.
+//! Tenure's own exit codes. All others are those of the command that it runs.
 
 use std::io;
 
@@ -35,7 +35,7 @@ pub(crate) const NOT_EXECUTABLE: u8 = 126;
 /// The command does not exist.
 pub(crate) const NOT_FOUND: u8 = 127;
 
-/// The exit code after a signal ended the command, or the tool's wait.
+/// Returns the exit code, 128 + N, after signal N ended the command or tenure's wait.
 pub(crate) fn of_signal(signal: i32) -> u8 {
     u8::try_from(signal).map_or(u8::MAX, |signal| signal.saturating_add(128))
 }

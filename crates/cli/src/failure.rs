@@ -10,7 +10,7 @@ use tenure_core::Shown;
 
 use crate::{exit, messages::print_message};
 
-/// Why the tool ends with its own exit code, and its message.
+/// The reason why tenure ends with an exit code of its own, and the message to print.
 #[derive(Debug)]
 pub(crate) struct Failure {
     /// The exit code; see [`crate::exit`].
@@ -37,7 +37,8 @@ pub(crate) enum Skipped {
 }
 
 impl Skipped {
-    /// Whether this happens on all hosts but one, so that `--quiet` may hide it.
+    /// Whether the skip is routine, as it happens on all hosts but one, so that `--quiet` may hide
+    /// it.
     pub(crate) fn is_routine(self) -> bool {
         self != Self::NotDue
     }
@@ -49,12 +50,14 @@ impl Failure {
         Self { code, message: Some(message.into()), holder: None, skipped: None }
     }
 
-    /// A failure that the user has caused and knows about.
+    /// A failure without a message, for an outcome that needs no explanation, such as a signal from
+    /// the user or a job that is already done.
     pub(crate) fn silent(code: u8) -> Self {
         Self { code, message: None, holder: None, skipped: None }
     }
 
-    /// A command that is skipped because of another host's, or of this holder.
+    /// A failure for a command that is skipped because another host runs it, or because `holder`
+    /// has the lock.
     pub(crate) fn skip(code: u8, message: impl Into<String>, holder: Option<Holder>) -> Self {
         Self { holder, skipped: Some(Skipped::Busy), ..Self::new(code, message) }
     }
@@ -82,7 +85,7 @@ impl Failure {
     }
 }
 
-/// The tool cannot receive signals.
+/// The failure if signal handlers cannot be set up.
 pub(crate) fn cannot_watch(error: io::Error) -> Failure {
     let code = exit::of_system(&error, exit::NO_RESOURCES);
     Failure::new(code, format!("cannot watch for signals: {error}"))
@@ -137,7 +140,8 @@ pub(crate) fn indeterminate(what: &str, error: &(dyn Error + 'static)) -> Failur
         },
         _ => reasons(error),
     };
-    // If so many servers cannot be reached for that reason, the problem is this host.
+    // If a request failed for lack of local resources, such as file descriptors, the problem is
+    // this host.
     let is_short = nodes.iter().any(|node| node.kind() == NodeErrorKind::NoResources);
     let code = if is_short { exit::NO_RESOURCES } else { exit::UNKNOWN };
     let failure = Failure::new(code, format!("{what}: {why}"));
@@ -148,8 +152,8 @@ pub(crate) fn indeterminate(what: &str, error: &(dyn Error + 'static)) -> Failur
     }
 }
 
-/// The errors of the servers, which say enough: the error above them would only repeat what could
-/// not be done.
+/// Joins the errors of the individual servers, or describes `error` itself if it contains none. The
+/// servers' errors say enough: the enclosing error would only repeat what could not be done.
 pub(crate) fn reasons(error: &(dyn Error + 'static)) -> String {
     let reasons: Vec<_> = nodes_errors(error).into_iter().map(|node| chain(node)).collect();
     if reasons.is_empty() { chain(error) } else { reasons.join("; ") }
@@ -171,9 +175,9 @@ fn nodes_errors<'a>(error: &'a (dyn Error + 'static)) -> Vec<&'a NodeError> {
     errors.map(|errors| errors.iter().collect()).unwrap_or_default()
 }
 
-/// What to try, in terms of the command's options. Trying again does not help as long as one of the
-/// servers needs a change. A time-out comes last, since the other failures may have ended the
-/// request early.
+/// Returns a hint on what to try, in terms of the command's options. An error that needs a change
+/// on a server comes first, since trying again does not help then. A timeout comes last, since the
+/// other failures may have ended the request early.
 fn remedy<'a>(errors: impl Iterator<Item = &'a NodeError>) -> Option<&'static str> {
     use NodeErrorKind as Kind;
     let error =

@@ -59,7 +59,7 @@ pub(crate) fn exact(holder: &Holder) -> String {
     }
 }
 
-/// The way in which a share holds a lock.
+/// Describes how a share holds a lock: as a reader, or with some of the permits.
 pub(crate) fn of_share(share: Share) -> String {
     match share {
         Share::READER => "as a reader".to_owned(),

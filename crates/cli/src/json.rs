@@ -26,8 +26,8 @@ impl Object {
         self.member(name, value.map(quoted))
     }
 
-    /// A lock's key. `key` is exact if the key is valid UTF-8. Otherwise it is for people, and
-    /// `key_hex` has the bytes, which `--key-hex` accepts.
+    /// Appends a lock's key. The member `key` is exact if the key is valid UTF-8. Otherwise it is
+    /// for people, and `key_hex` has the bytes, which `--key-hex` accepts.
     pub(crate) fn key(self, key: &[u8]) -> Self {
         if let Ok(text) = std::str::from_utf8(key) {
             return self.text("key", Some(text));
@@ -117,8 +117,8 @@ impl Object {
     }
 }
 
-/// Escapes invisible characters by their code points, so the line can be printed and has the same
-/// meaning.
+/// Returns the text as a JSON string. Invisible characters are escaped by their code points, so
+/// that the line is safe to print and keeps its meaning.
 fn quoted(text: &str) -> String {
     let mut quoted = String::with_capacity(text.len() + 2);
     quoted.push('"');

@@ -12,7 +12,8 @@ pub(crate) fn of(key: &[u8]) -> String {
     }
     let word = match std::str::from_utf8(key) {
         Ok(text) if text.chars().all(needs_no_quotes) => text.to_owned(),
-        // In fish, a backslash could end the quotes, and the rest would run as a command.
+        // Text with a backslash gets no plain single quotes: in fish, the backslash could end the
+        // quotes, and the rest would run as a command.
         Ok(text) if text.chars().all(Shown::is_plain) && !text.contains('\\') => {
             format!("'{}'", text.replace('\'', r"'\''"))
         }
@@ -30,7 +31,7 @@ fn needs_no_quotes(letter: char) -> bool {
     Shown::is_plain(letter) && (letter.is_alphanumeric() || "_-.,:/@+".contains(letter))
 }
 
-/// The form `$'a\nb'` of bash, zsh and POSIX.1-2024, which `ls` prints too.
+/// Quotes the key in the form `$'a\nb'` of bash, zsh and POSIX.1-2024, which `ls` prints too.
 fn with_escapes(key: &[u8]) -> String {
     let escaped = |bytes: &[u8]| bytes.iter().map(|byte| format!(r"\x{byte:02x}")).collect();
     let mut words: Vec<String> = Vec::new();

@@ -81,7 +81,8 @@ pub(crate) fn with_inspection(
 ) -> Object {
     let Inspection { held, last_number, fault, waiters, waiting, source, .. } = inspection;
     let left = held.as_ref().and_then(|held| held.ttl_left.get());
-    // The last fencing token only says when the latest share began.
+    // Report no hold time for shares, since the last fencing token only says when the latest share
+    // began.
     let since = if inspection.shares.is_some() { None } else { inspection.held_for() };
     let waiters = waiting.map(|_| {
         waiters.iter().map(|waiter| {

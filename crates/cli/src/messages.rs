@@ -1,6 +1,6 @@
-//! Messages on standard error. They never delay the tool, since it may hold a lock.
+//! Messages on standard error. Printing them never blocks, since the process may hold a lock.
 //!
-//! A thread writes them, since standard error may be a pipe that nobody reads. The tool cannot make
+//! A thread writes them, since standard error may be a pipe that nobody reads. Tenure cannot make
 //! it non-blocking, because the command shares the descriptor.
 
 use std::{
@@ -18,7 +18,7 @@ use crate::system::{Standard, block_terminal_stops};
 
 /// Prints a line on standard error, and returns at once. The line is dropped if nobody reads.
 pub(crate) fn print_message(message: &str) {
-    // A single write, so that lines of several tools on one terminal do not mix.
+    // A single write, so that the lines of several `tenure` processes on one terminal do not mix.
     let line = format!("tenure: {}\n", one_line(message));
     match WRITER.get_or_init(Writer::start) {
         Some(writer) => writer.push(line),
@@ -84,7 +84,8 @@ impl Writer {
             let waited =
                 self.unwritten.changed.wait_timeout_while(count, SLICE, |count| *count > 0);
             let is_over = waited.is_ok_and(|(_, waited)| !waited.timed_out());
-            // On a busy machine the thread may not have run yet, so only a blocked output counts.
+            // Count only the time in which standard error is blocked. On a busy machine, the writer
+            // thread may just not have run yet.
             blocked = if Standard::Error.is_writable() { Duration::ZERO } else { blocked + SLICE };
             if is_over || blocked >= FLUSH {
                 return;
@@ -109,10 +110,11 @@ fn write(lines: &Receiver<String>, unwritten: &Unwritten) {
     }
 }
 
-/// Enough for the errors of a dozen servers, each of which is limited.
+/// The length at which a message is cut. It is enough for the errors of a dozen servers, each of
+/// which is limited.
 const MAX_LINE: usize = 8_000;
 
-/// More messages than the tool ever prints at once.
+/// The capacity of the queue of unwritten lines, which is more than tenure ever prints at once.
 const MAX_LINES: usize = 64;
 
 /// How long to wait at the end for a reader that does not read.
@@ -121,7 +123,8 @@ const FLUSH: Duration = Duration::from_millis(250);
 /// How often to check whether somebody reads.
 const SLICE: Duration = Duration::from_millis(50);
 
-/// Five seconds. On an even busier machine, the last message may be lost.
+/// How many times `flush` waits for `SLICE` at most, which makes five seconds. On a machine that is
+/// too busy to write within that time, the last message may be lost.
 const MAX_SLICES: u32 = 100;
 
 #[cfg(test)]

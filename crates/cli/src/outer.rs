@@ -1,4 +1,5 @@
-//! The locks that are held around this process, according to its environment.
+//! The locks that enclosing `tenure run`s or scripts hold around this process, according to its
+//! environment.
 
 use std::{env, ffi::OsString, time::Duration};
 
@@ -13,7 +14,8 @@ pub(crate) const OUTER_FENCES: &str = "TENURE_OUTER_FENCES";
 /// The variable with the TTL of the nearest outer run, in milliseconds.
 pub(crate) const TTL_MS: &str = "TENURE_TTL_MS";
 
-/// The value of the variable for a command under these leases.
+/// Returns the value of `TENURE_OUTER_FENCES` for a command under these leases: the inherited
+/// fencing tokens, and those of the leases.
 pub(crate) fn with_outer_fences(leases: &[Lease]) -> String {
     let outer = env::var(OUTER_FENCES).ok().filter(|fencing_tokens| !fencing_tokens.is_empty());
     let own = leases.iter().map(|lease| lease.fencing_token().to_string());
@@ -42,14 +44,15 @@ fn index_of(key: &LockKey) -> Option<usize> {
     (0..key_count()).find(|index| env::var_os(variable("KEY", *index)).is_some_and(is_wanted))
 }
 
-/// The token that may hold this key. Only the server can confirm it. A script that has acquired a
-/// lock sets `TENURE_TOKEN` alone.
+/// Returns the lock token from the environment that may hold this key. Only the server can confirm
+/// that it does. A script that has acquired a lock sets only `TENURE_TOKEN`, which is therefore the
+/// fallback.
 pub(crate) fn token(key: &LockKey) -> Option<Token> {
     let index = index_of(key).unwrap_or(0);
     env::var(variable("TOKEN", index)).ok()?.trim().parse().ok()
 }
 
-/// The fencing token with which the nearest outer run holds this key.
+/// Returns the fencing token with which the nearest outer run holds this key.
 pub(crate) fn fencing_token(key: &LockKey) -> Option<FencingToken> {
     let fencing_token = env::var(variable("FENCE", index_of(key)?)).ok()?;
     FencingToken::new(fencing_token.parse().ok()?)
@@ -66,7 +69,8 @@ pub(crate) fn holds(key: &LockKey, now: &Inspection) -> bool {
     has_last_fencing_token(now) || has_listed_share(key, now)
 }
 
-/// Servers draw fencing tokens from a clock in microseconds, so no other lock has the same.
+/// Whether the lock is held under one of the fencing tokens of the outer runs. Servers draw fencing
+/// tokens from a clock in microseconds, so no other lock has the same one.
 fn has_last_fencing_token(now: &Inspection) -> bool {
     if now.held.as_ref().is_none_or(|held| held.holder.is_foreign()) {
         return false;
@@ -76,7 +80,8 @@ fn has_last_fencing_token(now: &Inspection) -> bool {
     outer.split(',').any(|one| one.parse() == Ok(fencing_token.get()))
 }
 
-/// Only the latest share has the last fencing token. The others are recognised by their labels.
+/// Whether the share of the nearest outer run is among the lock's shares. Only the latest share has
+/// the last fencing token, so the others are recognised by their labels.
 fn has_listed_share(key: &LockKey, now: &Inspection) -> bool {
     let Some(shares) = &now.shares else { return false };
     let Some(token) = index_of(key).and_then(|_| token(key)) else { return false };

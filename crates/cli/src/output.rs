@@ -1,4 +1,4 @@
-//! Output that must arrive, although possibly nobody reads it. A thread writes it, so that the tool
+//! Output that must arrive, although possibly nobody reads it. A thread writes it, so that tenure
 //! still obeys signals and time limits.
 
 use std::{
@@ -66,14 +66,15 @@ pub(crate) fn not_shown(error: &io::Error) -> Failure {
     Failure::new(code, format!("cannot write to standard output: {error}"))
 }
 
-/// Starts to write. The result is sent through the channel, and then the waker is woken.
+/// Runs `write` on a new thread. Its result is sent through the returned channel, and then the
+/// waker is woken.
 pub(crate) fn start(
     write: impl FnOnce() -> io::Result<()> + Send + 'static,
     waker: Option<Waker>,
 ) -> Receiver<io::Result<()>> {
     let (sender, receiver) = channel();
     let thread = thread::Builder::new().name("tenure-output".into());
-    // If there is no thread, the channel is closed.
+    // If the thread cannot start, the receiver finds the channel closed.
     _ = thread.spawn(move || {
         // Fails if the receiver is gone.
         _ = sender.send(write());

@@ -113,7 +113,7 @@ pub(crate) fn ready_by<F: Future>(
 /// Sleeps until the next event, or until this time. Returns whether there was an event.
 fn next_event(events: &mut Events, until: Option<Moment>) -> Result<bool, Failure> {
     match events.next(until) {
-        // As the first process of a container, the tool is the parent of all orphans.
+        // As the first process of a container, tenure is the parent of all orphans.
         Some(Event::Signal(SIGCHLD)) => reap_orphans(),
         // A candidate still watches the signals of job control after its first term.
         Some(Event::Signal(signal @ (SIGTSTP | SIGTTIN | SIGTTOU))) => {
@@ -127,8 +127,8 @@ fn next_event(events: &mut Events, until: Option<Moment>) -> Result<bool, Failur
     Ok(true)
 }
 
-/// The time at which a pause of the report ends. The main thread sleeps until then, and polls the
-/// report.
+/// The timer of the future that reports a long wait: the time at which its current pause ends. The
+/// main thread sleeps until then, and polls that future.
 #[derive(Debug, Default)]
 struct ReportTimer(Cell<Option<Moment>>);
 
@@ -141,12 +141,13 @@ impl ReportTimer {
     }
 }
 
-/// Prints what the tool is waiting for, if requested or unexpected. Later, prints once that the
-/// state of the lock has become unknown, or that a server refuses to grant it.
+/// Prints what tenure is waiting for, if requested or unexpected. Later, prints once that the state
+/// of the lock has become unknown, or that a server refuses to grant it.
 async fn report_waiting(locks: &[Lock], reporting: WaitReporting<'_>, timer: &ReportTimer) {
     let WaitReporting { key, server, settings } = reporting;
     timer.pause(NOTICE).await;
-    // Of several locks, this process may be the holder of some.
+    // With `--verbose`, name the holder only if a single lock is wanted. Of several locks, this
+    // process may itself hold some.
     let names_holder = settings.verbose && locks.len() == 1;
     if settings.verbose && !names_holder {
         print_message(&format!("waiting for the lock {key}"));
@@ -155,7 +156,8 @@ async fn report_waiting(locks: &[Lock], reporting: WaitReporting<'_>, timer: &Re
         print_holder(lock, held(lock).await.as_ref(), names_holder);
     }
     let Some(lock) = locks.first() else { return };
-    // A single server that answers the wait has nothing more to report, except its level.
+    // Ask for the servers' reports only for a quorum, or with `--verbose`. A single server that
+    // answers the wait has nothing more to report, except its level of features.
     let asks_nodes = settings.verbose || server.are_several();
     let nodes = if asks_nodes { lock.nodes().await.unwrap_or_default() } else { Vec::new() };
     if let Some(trouble) = trouble(&nodes, reporting) {
@@ -215,7 +217,7 @@ pub(crate) fn print_holder(lock: &Lock, now: Option<&Inspection>, verbose: bool)
     let holder = holder.map_or_else(String::new, |holder| format!(", which is held by {holder}"));
     let own = match now {
         _ if !nested => "",
-        // Another share may make room.
+        // The wait may still end, since the release of another share may make room.
         Some(Inspection { shares: Some(_), .. }) => {
             "; this process runs under a reader or permit holder of it, so it may wait for itself"
         }
@@ -256,7 +258,7 @@ fn not_acquired(
             let failure = failure.hint("name another key");
             Failure { holder: Some(found.clone()), ..failure }
         }
-        // Not a skip, so neither `--quiet` nor `-E` hides it.
+        // This does not count as a skip, so neither `--quiet` nor `-E` hides it.
         AcquireError::OtherCalendar { ours, theirs, holder, ends_in, .. } => {
             let what = format!(
                 "the job {key} is not run, since its schedules disagree: this call has {ours}, but \
@@ -280,7 +282,7 @@ fn has_queue_behind_shares(now: &Inspection) -> bool {
     now.shares.is_some() && !now.waiters.is_empty()
 }
 
-/// The holder of the lock, if there is one and a server knows it.
+/// Inspects the lock to learn its holder. Returns `None` if the inspection fails.
 async fn held(lock: &Lock) -> Option<Inspection> {
     lock.inspect().await.ok()
 }
@@ -299,7 +301,7 @@ fn trouble(nodes: &[NodeReport], reporting: WaitReporting<'_>) -> Option<String>
     troubles.find(is_reported).map(|error| failure::chain(error))
 }
 
-/// Shorter waits are not reported.
+/// How long a wait must last before it is reported.
 const NOTICE: Duration = Duration::from_millis(200);
 
 /// How often to check whether the servers still answer. A hundred waiters cause 20 small requests

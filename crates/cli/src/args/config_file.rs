@@ -10,11 +10,11 @@ use std::{
 
 use rustix::fs::OFlags;
 
-/// Reads a regular file of at most 64 KiB. Others may block the reader, or never end. `/dev/null`
-/// is an empty file, as links to it say.
+/// Reads a regular file of at most 64 KiB. Other kinds of file may block the reader, or never end.
+/// The exception is `/dev/null`, so that a link to it counts as an empty file.
 pub(super) fn read(path: &Path) -> io::Result<String> {
     let unfit = |what: &str| io::Error::new(io::ErrorKind::InvalidInput, what);
-    // Otherwise opening a pipe without a writer would block.
+    // Without `NONBLOCK`, opening a pipe that has no writer would block.
     let flags = (OFlags::NONBLOCK | OFlags::NOCTTY).bits().cast_signed();
     let file = File::options().read(true).custom_flags(flags).open(path)?;
     let metadata = file.metadata()?;
@@ -30,9 +30,9 @@ pub(super) fn read(path: &Path) -> io::Result<String> {
     String::from_utf8(bytes).map_err(|_| unfit("it has another encoding; save it as UTF-8"))
 }
 
-/// The file that a path in this configuration means: `~/` is the home directory, and a relative
-/// path starts beside the configuration. A file at the path as it is written comes first, since
-/// existing configurations rely on the working directory.
+/// Resolves a path that is written in a configuration file: `~/` is the home directory, and a
+/// relative path starts in the configuration's directory. If a file exists at the path as written,
+/// it takes precedence, since existing configurations rely on the working directory.
 pub(super) fn resolve(configuration: &Path, written: &str) -> String {
     if Path::new(written).exists() {
         return written.to_owned();
@@ -44,5 +44,5 @@ pub(super) fn resolve(configuration: &Path, written: &str) -> String {
     path.as_deref().and_then(Path::to_str).unwrap_or(written).to_owned()
 }
 
-/// All settings fit into a hundredth of it.
+/// The size limit of a configuration file. All settings together fit into a hundredth of this size.
 const MAX_BYTES: u64 = 64 * 1024;

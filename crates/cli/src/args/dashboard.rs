@@ -22,7 +22,7 @@ pub(crate) struct DashboardArgs {
     /// The addresses of the servers.
     pub(crate) server: ServerArgs,
     pub(crate) selection: Selection,
-    /// A loopback address, unless there is a token file.
+    /// The address to listen at. It must be a loopback address unless there is a token file.
     pub(crate) listen: SocketAddr,
     /// The file with the token that each request must present.
     pub(crate) token_file: Option<PathBuf>,

@@ -18,18 +18,18 @@ use crate::{
     failure::{Failure, quoted},
 };
 
-/// The defaults, those that take precedence last.
+/// The default values of options, in order of rising precedence.
 #[derive(Debug, Default)]
 pub(super) struct Defaults(Vec<OptionDefault>);
 
 #[derive(Clone, Debug)]
 struct OptionDefault {
-    /// The subcommand, or all that have the option.
+    /// The subcommand to which the default applies, or `None` for all that have the option.
     verb: Option<String>,
     /// The long name of the option.
     option: String,
     values: Vec<String>,
-    /// Where it comes from, for errors.
+    /// The file or variable that the default comes from, for error messages.
     source: String,
 }
 
@@ -55,7 +55,8 @@ impl Defaults {
                     of_file.add(&table, &shown).map_err(|what| bad(&what))?;
                     defaults.0.extend(of_file.0.into_iter().map(|one| one.in_file(&path)));
                 }
-                // `unreadable_files` has those that deserve a warning.
+                // Skip an optional file. `unreadable_files` lists the skipped files that deserve a
+                // warning.
                 Err(error) if !must_exist && IGNORED.contains(&error.kind()) => {}
                 Err(error) => return Err(bad(&error)),
             }
@@ -69,7 +70,8 @@ impl Defaults {
                     return Err(Failure::new(exit::USAGE, format!("{name} is not valid UTF-8")));
                 }
             };
-            // An outer run passes on that it has no prefix, which precedes the one in a file.
+            // Empty variables are ignored, except `TENURE_PREFIX`. An outer `tenure run` without a
+            // prefix passes that variable on empty, which overrides the prefix in a file.
             if !value.is_empty() || option == "prefix" {
                 let option = option.to_owned();
                 let values = vec![value];
@@ -103,7 +105,7 @@ impl Defaults {
         value: &Value,
         source: &str,
     ) -> Result<(), String> {
-        // These variables say the same, and take precedence over files.
+        // Some settings have an equivalent environment variable, which takes precedence over files.
         let (option, variable) = match name {
             "servers" => ("server", Some("TENURE_SERVERS")),
             "password-file" => (name, Some("TENURE_PASSWORD_FILE")),
@@ -137,7 +139,7 @@ impl Defaults {
         Ok(())
     }
 
-    /// The same without the defaults of these options.
+    /// Returns a copy without the defaults of these options.
     ///
     /// # Errors
     ///
@@ -152,7 +154,7 @@ impl Defaults {
         Ok(Self(kept.cloned().collect()))
     }
 
-    /// Sets them in the definition of the command line.
+    /// Sets these defaults in clap's definition of the command line.
     pub(super) fn apply(&self, mut tenure: Command) -> Command {
         for default in &self.0 {
             let verbs: Vec<String> =
@@ -164,7 +166,8 @@ impl Defaults {
         tenure
     }
 
-    /// Names the source of the default that the parser has refused, if it was one.
+    /// Returns the file or variable from which the value that clap refused came, if that value was
+    /// a default.
     pub(super) fn source_of(&self, error: &clap::Error) -> Option<&str> {
         let Some(ContextValue::String(option)) = error.get(ContextKind::InvalidArg) else {
             return None;
@@ -181,7 +184,7 @@ impl Defaults {
 }
 
 impl OptionDefault {
-    /// The same with its path, if it is one, as this configuration means it.
+    /// Resolves the value as a path in this configuration file, if the option takes a path.
     fn in_file(mut self, configuration: &Path) -> Self {
         if self.option == "password-file" {
             for path in &mut self.values {
@@ -194,7 +197,8 @@ impl OptionDefault {
     fn is_for(&self, verb: &str) -> bool {
         match &self.verb {
             Some(own) => own == verb,
-            // Crontabs rely on `once` giving up at once, whatever wait the other commands have.
+            // A general default for `--wait` does not apply to `once`, since crontabs rely on that
+            // command giving up immediately.
             None => !(verb == "once" && self.option == "wait"),
         }
     }
@@ -223,10 +227,11 @@ fn unknown<'a>(kind: &str, name: &str, all: impl Iterator<Item = &'a str>) -> St
     }
 }
 
-/// More mistakes than these make another word.
+/// The largest edit distance at which a name is suggested as the one that was meant.
 const MAX_TYPOS: usize = 2;
 
-/// What is wrong and in which line. The line itself may hold a password.
+/// Formats a TOML error with its line number. The line itself is left out, since it may hold a
+/// password.
 fn place(error: &toml::de::Error, text: &str) -> String {
     let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
     format!("line {}: {}", before.matches('\n').count() + 1, error.message())
@@ -243,8 +248,9 @@ fn text(value: &Value) -> Option<String> {
     }
 }
 
-/// The quoted names of the files that are skipped although they exist. A home directory that the user
-/// cannot search, as after `sudo`, shows no file.
+/// Returns the quoted names of the configuration files that exist, but are skipped for lack of
+/// permission. A file in a home directory that the user cannot search, as after `sudo`, is not
+/// listed.
 pub(crate) fn unreadable_files() -> Vec<String> {
     let is_refused = |path: &Path| {
         path.symlink_metadata().is_ok()
@@ -254,7 +260,7 @@ pub(crate) fn unreadable_files() -> Vec<String> {
     skipped.map(|(path, _)| quoted(path.as_os_str().as_encoded_bytes())).collect()
 }
 
-/// The files, and whether each must exist.
+/// Returns the paths of the configuration files, each with whether it must exist.
 fn files() -> Vec<(PathBuf, bool)> {
     match env::var_os("TENURE_CONFIG") {
         Some(path) if path.is_empty() => Vec::new(),
@@ -273,7 +279,7 @@ fn files() -> Vec<(PathBuf, bool)> {
     }
 }
 
-/// Why a file is not read that nobody has named.
+/// The errors for which a configuration file is skipped, unless `TENURE_CONFIG` names that file.
 const IGNORED: [io::ErrorKind; 3] =
     [io::ErrorKind::NotFound, io::ErrorKind::NotADirectory, io::ErrorKind::PermissionDenied];
 

@@ -56,7 +56,7 @@ pub(super) fn elect() -> Command {
              bytes, where a space, a % and each byte outside of ASCII count as three (default: the \
              label)",
         );
-    // A candidate is never skipped.
+    // Hide `--quiet`, which concerns skipped runs: a candidate is never skipped.
     run::under_lock(elect, [value]).mut_arg("quiet", |quiet| quiet.hide(true))
 }
 

@@ -7,14 +7,15 @@ use clap_mangen::Man;
 use super::examples::FIRST_STEPS;
 use crate::exit;
 
-/// Writes the pages instead if `TENURE_WRITE_MANUAL` is 1.
+/// Compares the committed pages with the help. If `TENURE_WRITE_MANUAL` is set, writes them first.
 #[test]
 fn the_manual_matches_the_help() {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/man");
     let write = std::env::var_os("TENURE_WRITE_MANUAL").is_some();
-    // The exit codes of all commands would bury the commands in the help.
+    // Only the manual lists the exit codes of all commands. In the help, they would bury the list
+    // of commands.
     let notes = format!("{FIRST_STEPS}\n{}", exit::table());
-    // Without the commit, which a committed page cannot name.
+    // Use the version without the commit hash, which a committed page cannot contain.
     let tenure = super::tenure().version(env!("CARGO_PKG_VERSION"));
     let mut tenure = tenure.display_name("tenure").after_long_help(notes);
     // Fills in the full names of the subcommands.

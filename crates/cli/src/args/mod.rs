@@ -176,7 +176,8 @@ fn with_help_as_option(mut line: Vec<OsString>) -> Vec<OsString> {
     line
 }
 
-/// A help text, or a usage error in one line, with a suggestion.
+/// Converts clap's error into the help or version text that was requested, or into a one-line usage
+/// error with a suggestion.
 fn unparsed(error: &clap::Error, line: &[OsString]) -> Result<CommandLine, Failure> {
     let text = error.render().to_string();
     if matches!(error.kind(), ErrorKind::DisplayHelp | ErrorKind::DisplayVersion) {
@@ -231,7 +232,7 @@ fn suggested(error: &clap::Error) -> Option<String> {
     meant.map(|meant| format!("`{meant}`"))
 }
 
-/// A long option that was written with a single dash.
+/// Finds a long option that was written with a single dash, and returns its correct spelling.
 fn with_one_dash(line: &[OsString]) -> Option<String> {
     let (_, command) = verb_on(line)?;
     let command = command();
@@ -271,8 +272,9 @@ fn tenure() -> Command {
     with_verbs(&VERBS)
 }
 
-/// The definition for the parser. If the line names a subcommand, the others are left out: they
-/// would take a quarter of a millisecond at each start.
+/// Returns clap's definition for parsing this command line. If the line names a subcommand, the
+/// other subcommands are left out, since defining them would take a quarter of a millisecond at
+/// each start.
 fn tenure_for(line: &[OsString]) -> Command {
     let Some(verb @ (name, _)) = verb_on(line) else { return tenure() };
     let tenure = with_verbs(&[verb]);

@@ -29,7 +29,7 @@ pub(super) fn version() -> Arg {
     version.help("Print the version")
 }
 
-/// `--server` and `--local`.
+/// `--server`, `--password-file` and `--local`.
 pub(super) fn servers() -> [Arg; 3] {
     let server = Arg::new("server")
         .long("server")
@@ -96,7 +96,8 @@ pub(crate) struct ServerArgs {
     pub(crate) addresses: String,
     /// The password of the servers whose addresses contain none.
     pub(crate) password_file: Option<String>,
-    /// Remembers what was read from pipes, which can be read only once.
+    /// Caches the client builder, since it holds what was read from pipes, which can be read only
+    /// once.
     pub(crate) builder: OnceLock<ClientBuilder>,
 }
 
@@ -115,8 +116,8 @@ impl ServerArgs {
         self.parts().any(|part| part == "local:" || part.starts_with("file://"))
     }
 
-    /// The addresses, and the further hosts of a cluster or of sentinels: without quotes, and in
-    /// lower case, as the library reads a scheme.
+    /// Splits the list into addresses, and the further hosts of a cluster or of sentinels. The
+    /// parts are unquoted and in lower case, which is how the library reads a scheme.
     pub(crate) fn parts(&self) -> impl Iterator<Item = String> {
         let parts = self.addresses.split(|c: char| c == ',' || c.is_whitespace());
         parts.map(|part| part.trim_matches(['"', '\'']).to_ascii_lowercase())
@@ -168,7 +169,7 @@ const NOT_REDIS_URL: &str = "REDIS_URL is not used, since it often names a cache
 pub(super) fn key() -> Arg {
     Arg::new("key")
         .value_name("KEY")
-        // The conflict lifts the requirement.
+        // clap does not require KEY if the conflicting `--key-hex` is given.
         .required(true)
         .conflicts_with("key-hex")
         .value_parser(value_parser!(OsString))
@@ -252,7 +253,8 @@ pub(super) fn wait(matches: &ArgMatches) -> Wait {
     }
 }
 
-/// An option that takes a duration. An error says what is wrong with `-1`, too.
+/// Defines an option that takes a duration. Negative numbers reach the duration parser, so that its
+/// error can say what is wrong with `-1`.
 pub(super) fn span(name: &'static str) -> Arg {
     let span = Arg::new(name).long(name).value_name("D").allow_negative_numbers(true);
     span.value_parser(duration::parse)
@@ -302,7 +304,8 @@ pub(super) fn verbose() -> Arg {
     )
 }
 
-/// The value of [`verbose`]. A `--quiet` on the command line precedes a default.
+/// Whether `--verbose` applies. A `--quiet` on the command line overrides a configured default of
+/// `--verbose`.
 pub(super) fn is_verbose(matches: &ArgMatches) -> bool {
     let is_quiet = matches.try_contains_id("quiet").is_ok_and(|has_it| has_it)
         && matches.value_source("quiet") == Some(ValueSource::CommandLine);
@@ -357,7 +360,7 @@ pub(super) fn may_be_secret(given: &str) -> bool {
     given.contains('@') || given.contains("://") || given.to_lowercase().contains("password=")
 }
 
-/// Describes a misplaced argument.
+/// Quotes a misplaced argument for a message, or returns an ellipsis if it may be a secret.
 pub(super) fn misplaced(word: &OsStr) -> String {
     let shown = quoted(word.as_encoded_bytes());
     if may_be_secret(&shown) { "\u{2026}".to_owned() } else { shown }

@@ -19,7 +19,7 @@ pub(crate) struct PingArgs {
     pub(crate) server: ServerArgs,
     /// The key to try, if not the command's own.
     pub(crate) key: Option<OsString>,
-    /// Applies only to a given key.
+    /// The key prefix, which applies only to a key that the user gives.
     pub(crate) prefix: Prefix,
     pub(crate) json: bool,
 }
@@ -39,7 +39,7 @@ impl PingArgs {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct WaitForAll {
     pub(crate) limit: Duration,
-    /// The servers must grant locks with this TTL.
+    /// The TTL for which the servers must grant locks, from `--max-ttl`.
     pub(crate) max_ttl: Option<Duration>,
 }
 

@@ -10,7 +10,7 @@ use tenure::{LockOptions, OtherLibraries};
 
 use super::{heading, options};
 
-/// The values of those options.
+/// The values of `--fence-retention` and `--other-libraries`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PolicyArgs {
     fence_retention: Duration,
@@ -18,7 +18,7 @@ pub(crate) struct PolicyArgs {
 }
 
 impl PolicyArgs {
-    /// A command without these options gets their defaults.
+    /// Reads the options. A command that does not have them gets their defaults.
     pub(super) fn read(matches: &ArgMatches) -> Self {
         let retention = matches.try_get_one("fence-retention").ok().flatten();
         let others = matches.try_get_one("other-libraries").ok().flatten();
@@ -28,14 +28,15 @@ impl PolicyArgs {
         }
     }
 
-    /// The library's default settings, with these.
+    /// Returns the library's default lock options, with these two settings applied.
     pub(crate) fn lock_options(self) -> LockOptions {
         let options = LockOptions::new().fence_retention(self.fence_retention);
         options.other_libraries(self.other_libraries)
     }
 }
 
-/// Longer than the library's, since commands lock few names.
+/// The default of `--fence-retention`. It is longer than the library's, since commands lock few
+/// distinct keys.
 const DEFAULT_RETENTION: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// `--fence-retention`.

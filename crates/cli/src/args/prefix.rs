@@ -12,7 +12,7 @@ use crate::{failure::quoted, messages::print_message};
 pub(crate) struct Prefix(Option<String>);
 
 impl Prefix {
-    /// The variable with its default, which a command under a lock inherits.
+    /// The environment variable that gives the default prefix. A command under a lock inherits it.
     pub(crate) const VARIABLE: &str = "TENURE_PREFIX";
 
     pub(super) fn read(matches: &ArgMatches) -> Self {
@@ -29,7 +29,8 @@ impl Prefix {
         self.0.as_deref().unwrap_or_default()
     }
 
-    /// The value of the variable for a command. Without one, an inner `tenure` has its own default.
+    /// Returns the value of `TENURE_PREFIX` for a child command. With `None`, a nested `tenure`
+    /// uses its own default.
     pub(crate) fn variable(&self) -> Option<&str> {
         self.0.as_deref()
     }
@@ -40,8 +41,9 @@ impl Prefix {
     }
 }
 
-/// Shells, systemd and Docker read one env file differently. The prefix is used as it is, since
-/// earlier releases do that, and would otherwise lock another key.
+/// Warns if `TENURE_PREFIX` seems to contain leftovers of an env file's syntax, such as quotes or a
+/// comment: shells, systemd and Docker parse such a file differently. The prefix is still used
+/// unchanged, since earlier releases do that and would otherwise lock a different key.
 fn warn_of_remains() {
     let prefix = env::var(Prefix::VARIABLE).unwrap_or_default();
     let is_remains = |letter: char| letter.is_whitespace() || ['"', '\''].contains(&letter);

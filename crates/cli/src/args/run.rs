@@ -22,7 +22,7 @@ use crate::{duration, exit, failure::Failure};
 /// What `tenure elect` adds to the arguments of `tenure run`.
 #[derive(Debug)]
 pub(crate) struct CandidateArgs {
-    /// What observers see during its terms; the label if not given.
+    /// The value that observers see while this candidate leads. It defaults to the label.
     pub(crate) value: Option<String>,
 }
 
@@ -33,11 +33,11 @@ pub(crate) struct RunArgs {
     pub(crate) server: ServerArgs,
     /// How to acquire the lock.
     pub(crate) acquire: AcquireSettings,
-    /// The periods in each of which the command runs once.
+    /// For `tenure once`, the periods in each of which the command runs once.
     pub(crate) period: Option<JobArgs>,
-    /// Set if the command runs again in each term as the leader.
+    /// Set for `tenure elect`, which runs the command again in each term as the leader.
     pub(crate) candidate: Option<CandidateArgs>,
-    /// Whether to use the hold of an outer run, if there is one.
+    /// Whether to reuse the lease of an enclosing `tenure run`, if there is one.
     pub(crate) is_reentrant: bool,
     /// The longest time that the lock may be held.
     pub(crate) max_hold: Option<Duration>,
@@ -49,19 +49,20 @@ pub(crate) struct RunArgs {
     pub(crate) is_single_child: bool,
     /// The program that runs the strings of `-c` and `--on-lost`.
     pub(crate) shell: OsString,
-    /// Runs in a shell after a loss.
+    /// The shell command to run after the lock was lost.
     pub(crate) on_lost: Option<OsString>,
     /// How long the command has between SIGTERM and SIGKILL after a loss.
     pub(crate) kill_after: Duration,
-    /// Whether an option or a default gives that time, which otherwise follows from the TTL.
+    /// Whether `kill_after` comes from an option or a configured default. Otherwise it is derived
+    /// from the TTL.
     pub(super) has_own_kill_after: bool,
     /// Whether the command line gives the TTL, and not a default.
     pub(super) has_own_ttl: bool,
-    /// What is doubtful about the options.
+    /// Warnings about questionable options.
     pub(crate) warnings: Vec<String>,
     /// Whether to stay silent if the command is not due, or if another client holds the lock.
     pub(crate) quiet: bool,
-    /// The command begins after a random part of this time.
+    /// The upper bound of the random delay before the start.
     pub(crate) jitter: Duration,
     /// Whether the command inherits the server's address.
     pub(crate) names_server: bool,
@@ -74,11 +75,11 @@ pub(crate) struct RunArgs {
     pub(crate) prefix: Prefix,
     /// The program to run.
     pub(crate) program: OsString,
-    /// Its arguments.
+    /// The program's arguments.
     pub(crate) args: Vec<OsString>,
 }
 
-/// The times by which a command runs under a lease.
+/// The TTL and the grace period with which a command runs under a lease.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Timing {
     pub(crate) ttl: Duration,
@@ -146,7 +147,7 @@ impl RunArgs {
         })
     }
 
-    /// All keys, in the order of their variables.
+    /// Returns all keys, in the order of their environment variables: KEY, and then each `--also`.
     pub(crate) fn keys(&self) -> impl Iterator<Item = &OsString> {
         iter::once(&self.key).chain(&self.also)
     }
@@ -158,13 +159,14 @@ impl RunArgs {
         if also.is_empty() { key } else { format!("{key} (with {})", also.join(", ")) }
     }
 
-    /// The times for a lease of its own.
+    /// Returns the timing for a run that acquires its own lease.
     pub(crate) const fn timing(&self) -> Timing {
         Timing { ttl: self.acquire.ttl, kill_after: self.kill_after }
     }
 
-    /// The times under the hold of an outer run with this TTL. Each renewal raises the TTL of the
-    /// key, and so the wait of others after a crash. A default must not do that.
+    /// Returns the timing for a re-entrant run, inside an outer run that has the TTL `outer_ttl`.
+    /// Only a `--ttl` on the command line may exceed `outer_ttl`, since each renewal would raise
+    /// the key's TTL, and so the wait of others after a crash.
     pub(crate) fn timing_under(&self, outer_ttl: Duration) -> Timing {
         if self.has_own_ttl || self.acquire.ttl <= outer_ttl {
             return self.timing();
@@ -177,7 +179,8 @@ impl RunArgs {
         Timing { ttl: outer_ttl, kill_after }
     }
 
-    /// As [`RunArgs::read`], for a command that waits so long.
+    /// Reads the arguments that `run`, `once` and `elect` have in common. `wait` says how long to
+    /// wait for the lock.
     pub(super) fn waiting(
         matches: &ArgMatches,
         line: &[OsString],
@@ -198,7 +201,7 @@ impl RunArgs {
         }
         let key = in_hex.or_else(|| words.next());
         let mut string = matches.get_one::<OsString>("command").cloned();
-        // flock has this option after its file.
+        // Also accept `-c` after KEY, since flock takes that option after its file.
         if string.is_none()
             && words.len() >= 2
             && words.next_if(|word| word == "-c" || word == "--command").is_some()
@@ -283,8 +286,8 @@ const DASHES: [&str; 6] = ["-", "---", "\u{2013}", "\u{2014}", "\u{2212}", "\u{2
 /// An example for error messages.
 const EXAMPLE: &str = "such as: tenure run --local nightly -- ./report.sh";
 
-/// How long the command has to end: the requested time, shortened with a warning if it leaves too
-/// little for the answer to a renewal.
+/// Returns the grace period between SIGTERM and SIGKILL. A requested time is shortened, with a
+/// warning, if it leaves too little time for the reply to a renewal.
 fn grace(
     ttl: Duration,
     wanted: Option<Duration>,
@@ -303,7 +306,8 @@ fn grace(
         return Err(Failure::new(exit::USAGE, what).hint("use a longer --ttl"));
     }
     warnings.push(format!("{what}, so that is used; a longer --ttl permits more"));
-    // As in the warning: the library's messages show a setting with all its decimals.
+    // Round to milliseconds as the warning does, since the library's messages show a setting with
+    // all its decimals.
     Ok(Duration::from_millis(duration::ms(longest)))
 }
 
@@ -311,8 +315,9 @@ fn default_grace(ttl: Duration) -> Duration {
     (ttl / 4).min(MAX_GRACE)
 }
 
-/// SIGTERM is sent this long before the end of the validity. It must come after the answer to the
-/// first renewal. Otherwise every command would be ended.
+/// Returns the longest grace period that this TTL permits. SIGTERM is sent that long before the
+/// kill, and must come after the reply to the first renewal. Otherwise every command would be
+/// ended.
 fn longest_grace(ttl: Duration) -> Duration {
     let answer = (validity(ttl) / 6).max(MIN_ANSWER);
     left_at_renewal(ttl).saturating_sub(answer)
@@ -331,10 +336,10 @@ fn validity(ttl: Duration) -> Duration {
 /// late.
 pub(crate) const RESERVE: Duration = Duration::from_millis(100);
 
-/// Enough time to restart the server, and for a command to end.
+/// The default TTL, which leaves enough time to restart the server, and for a command to end.
 pub(super) const DEFAULT_TTL: Duration = Duration::from_secs(30);
 
-/// The longest time that a healthy network needs for the answer to a renewal.
+/// The least time allowed for the reply to a renewal, which is as much as a healthy network needs.
 const MIN_ANSWER: Duration = Duration::from_millis(100);
 
 /// The longest default time for a command to end.
@@ -375,7 +380,8 @@ fn other_holds() -> [Arg; 2] {
     ]
 }
 
-/// Adds what every command has that runs another under a lock, and what it has itself.
+/// Adds the arguments that `run`, `once` and `elect` have in common, and those in `own`, which are
+/// specific to the subcommand.
 pub(super) fn under_lock(command: Command, own: impl IntoIterator<Item = Arg>) -> Command {
     command
         .after_help(options::DURATIONS)
@@ -423,12 +429,13 @@ pub(super) fn under_lock(command: Command, own: impl IntoIterator<Item = Arg>) -
 }
 
 /// Lets the parser accept a line without KEY and CMD, which `--key-hex` and `-c` together replace.
-/// The help would show KEY as optional if the definition said so itself.
+/// This is not part of the normal definition, since the help would then show KEY as optional.
 pub(super) fn with_optional_words(command: Command) -> Command {
     command.mut_args(|arg| if arg.get_id() == "words" { arg.required(false) } else { arg })
 }
 
-/// For calls by cron, and for shell commands.
+/// Defines `--command`, `--shell`, `--jitter`, `--quiet` and `--no-env`, which serve cron jobs and
+/// shell commands.
 fn manners() -> [Arg; 5] {
     [
         Arg::new("command")

@@ -53,7 +53,8 @@ pub(super) fn period(calendar: &Calendar, matches: &ArgMatches) -> Result<Period
         let one = former(expression).map_err(|error| refused("--was", expression, &error));
         period = period.was(one.map_err(|failure| failure.hint("the value is from --was"))?);
     }
-    // They may also be the lines of one schedule, unless they have different zones.
+    // Several `--was` options may also be the lines of a single schedule, unless they have
+    // different zones.
     if expressions.len() > 1
         && let Ok(together) = former(&expressions.join("; "))
     {
@@ -77,7 +78,7 @@ fn source_of_zone() -> &'static str {
     }
 }
 
-/// The `5m` of `@every 5m`.
+/// Returns the duration in an `@every` expression, such as the `5m` of `@every 5m`.
 fn length_after_every(expression: &str) -> Option<&str> {
     let length = expression.trim().strip_prefix("@every ")?.trim_start();
     length.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'.').then_some(length)

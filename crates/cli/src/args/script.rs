@@ -63,9 +63,10 @@ pub(crate) struct ExtendArgs {
 #[derive(Debug)]
 pub(crate) struct ReleaseArgs {
     pub(crate) lock: LockArgs,
-    /// `None` if no token was given. This is an error, whose message names the holder.
+    /// The lock token, if one was given. Without `--force`, its absence is an error whose message
+    /// names the holder.
     pub(crate) token: Option<Token>,
-    /// The lock is released for any holder.
+    /// Set with `--force`, which releases the lock whoever holds it.
     pub(crate) force: Option<ForceArgs>,
 }
 
@@ -332,7 +333,7 @@ pub(super) fn init() -> Command {
         ))
         .disable_help_flag(true)
         .args([server, file])
-        // Parsed, so that the error can give a reason.
+        // Accept `--local` as a hidden option, so that the error can say why it does not apply.
         .arg(local.hide(true))
         .arg(
             options::max_ttl()
@@ -366,7 +367,8 @@ pub(super) fn json(help: &'static str) -> Arg {
         .help(help)
 }
 
-/// A command about one lock.
+/// Defines a subcommand about one lock, with its help texts and the arguments for the servers and
+/// the key.
 pub(super) fn described(name: &'static str, about: &'static str, notes: &'static str) -> Command {
     Command::new(name)
         .about(about)

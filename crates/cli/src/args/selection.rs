@@ -29,7 +29,8 @@ impl Selection {
         }
     }
 
-    /// The same for a client of the library that has the prefix.
+    /// Returns this selection as the library's `ListOptions`, for a client that already has the
+    /// prefix.
     pub(crate) fn list_options(&self) -> ListOptions {
         let options = ListOptions::new().unknown_locks(true);
         let Some(pattern) = &self.pattern else { return options };

@@ -54,7 +54,7 @@ impl AcquireSettings {
         })
     }
 
-    /// The same settings for the library.
+    /// Converts these settings into the library's `LockOptions`.
     pub(crate) fn lock_options(&self) -> LockOptions {
         let mut options = self.policy.lock_options().ttl(self.ttl).wait(self.wait);
         if let Some(longest) = self.max_ttl {

@@ -30,7 +30,7 @@ pub(super) fn read(matches: &ArgMatches) -> Result<Option<Share>, Failure> {
 
 pub(super) fn options() -> [Arg; 4] {
     [
-        // flock's name for the default. As there, the last of `-s` and `-x` counts.
+        // flock's name for the default mode. As in flock, the last of `-s` and `-x` counts.
         Arg::new("exclusive")
             .long("exclusive")
             .help_heading(heading::SHARES)

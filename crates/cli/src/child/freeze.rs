@@ -1,4 +1,5 @@
-//! Stops all descendants of the tool, so that none works while the lease is not renewed.
+//! Stops all descendants of the `tenure` process, so that none works while the lease is not
+//! renewed.
 //!
 //! Ctrl-Z alone misses the processes that ignore it, and those in other groups.
 
@@ -19,12 +20,13 @@ pub(crate) struct Frozen {
 }
 
 impl Child {
-    /// Stops the command and all its descendants. Its group, which has got a signal to stop, has
-    /// `grace` to obey: an editor first restores the screen.
+    /// Stops the command and all its descendants. The command's group has already received a stop
+    /// signal, and gets `grace` to obey it, since an editor first restores the screen.
     pub(crate) fn freeze(&self, grace: Duration) -> Frozen {
         let group = self.pid.as_raw_nonzero().get();
         let running = || descendants(&self.strangers).into_iter().filter(|one| !one.is_stopped);
-        // The witness obeys only SIGSTOP.
+        // Do not wait for the witness (the helper process that detects Ctrl-C), which obeys only
+        // SIGSTOP.
         let is_awaited =
             |one: ProcessInfo| one.group == group && Some(one.pid) != self.witness_pid();
         let until = Moment::now() + grace;
@@ -59,7 +61,7 @@ impl Frozen {
     /// among them finds its job stopped.
     pub(crate) fn thaw(self) {
         for process in self.outside_group.iter().rev() {
-            // It has accepted SIGSTOP, so it accepts this signal.
+            // The process has accepted SIGSTOP, so it accepts SIGCONT too.
             _ = process.signal(Signal::CONT);
         }
     }

@@ -35,25 +35,28 @@ use crate::{
 #[derive(Debug)]
 pub(crate) struct Child {
     pid: Pid,
-    /// Whether the command is in the tool's group.
+    /// Whether the command is in tenure's own process group.
     shares_group: bool,
     /// How the command ended; set when it is reaped.
     end: Cell<Option<CommandEnd>>,
-    /// Children that the tool already had at its start. The program that it replaced has started
-    /// them.
+    /// The processes that already descended from tenure when it started the command. They were
+    /// started by the program that tenure replaced through `exec`, and do not belong to the
+    /// command.
     strangers: Vec<ProcessInfo>,
-    /// Whether a message said that a process cannot be signalled.
+    /// Whether the warning about a process that cannot be signalled has been printed.
     refusal_was_said: Cell<bool>,
-    /// In the command's group, while that owns the terminal.
+    /// The helper process that detects Ctrl-C. It is in the command's group while that group owns
+    /// the terminal.
     witness: RefCell<Option<process::Child>>,
-    /// How often a witness has seen Ctrl-C. While the command runs, only the first counts.
+    /// How often a witness process has seen Ctrl-C. While the command runs, only the first Ctrl-C
+    /// counts.
     ctrl_c_count: Cell<u32>,
 }
 
 /// The state of the command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ChildState {
-    /// There is no change.
+    /// The command has not ended, and no new stop was reported.
     Running,
     /// A signal stopped the command.
     Stopped(i32),
@@ -64,9 +67,10 @@ pub(crate) enum ChildState {
 /// The descendants of the command that remain after a kill.
 #[derive(Debug)]
 pub(crate) enum Survivors {
-    /// Only processes that cannot be signalled, if any.
+    /// All descendants are gone, except for these, which cannot be signalled. The list may be
+    /// empty.
     Refusing(Vec<ProcessInfo>),
-    /// Some of these may still be dying.
+    /// These descendants were still there after the last pass. Some of them may still be dying.
     Dying(Vec<ProcessInfo>),
 }
 
@@ -98,8 +102,8 @@ impl CommandEnd {
 
 impl Child {
     /// Starts the command in a process group of its own, unless it then could not use the terminal.
-    /// It inherits the signals and the standard descriptors that the tool has inherited, and the
-    /// terminal if the tool owns it.
+    /// The command gets the signal settings and the standard descriptors that tenure has inherited,
+    /// and the terminal if tenure owns it.
     ///
     /// The kernel kills the command when the calling thread ends, so the same thread must wait for
     /// it.
@@ -136,7 +140,7 @@ impl Child {
         }
     }
 
-    /// Afterwards the count includes a Ctrl-C that the witness had yet to report.
+    /// Ends the helper process that detects Ctrl-C, and counts a Ctrl-C that it had yet to report.
     pub(crate) fn dismiss_witness(&self) {
         if self.witness.take().is_some_and(witness::dismiss) {
             self.count_ctrl_c();
@@ -176,8 +180,9 @@ impl Child {
         }
     }
 
-    /// Forwards a signal to the command's group. Once the command has ended, also to the groups of
-    /// the processes that it has left: only they can still end the wait for them.
+    /// Forwards a signal to the command's group. Once the command has ended, the signal also goes
+    /// to the groups of the processes that it left behind, since only their exit can still end the
+    /// wait.
     pub(crate) fn forward(&self, number: i32) {
         if self.end.get().is_none() {
             match number {
@@ -188,7 +193,8 @@ impl Child {
             }
             return;
         }
-        // The tool does not notice when one of them stops, so it could not continue it.
+        // Do not forward stop signals: tenure would not notice that a leftover process has stopped,
+        // so it could not continue it.
         if matches!(number, libc::SIGTSTP | libc::SIGTTIN | libc::SIGTTOU) {
             return;
         }
@@ -285,7 +291,7 @@ impl Child {
         test_kill_process_group(self.pid).is_ok()
     }
 
-    /// Returns the state of the command without blocking. Also reaps orphans that the tool has
+    /// Returns the state of the command without blocking. Also reaps the orphans that tenure has
     /// adopted.
     pub(crate) fn try_wait(&self) -> ChildState {
         if self.end.get().is_none() {
@@ -324,22 +330,23 @@ impl Child {
                 Ok(None) | Err(_) => break,
             }
         }
-        // The witness alone must not keep the group alive.
+        // The Ctrl-C witness must not keep the group alive as its only member.
         if self.has_ended() && self.witness_pid().is_some() && self.group_members().is_empty() {
             self.dismiss_witness();
         }
     }
 }
 
-/// Takes about as long as a program needs to start another.
+/// The most passes over the process list when stopping or killing all descendants. Together they
+/// take about as long as a program needs to start another.
 const MAX_ROUNDS: usize = 50;
 
-/// Reaps orphans that the tool has adopted while it has no command.
+/// Reaps the orphans that tenure has adopted. For use while no command runs.
 pub(crate) fn reap_orphans() {
     while matches!(wait(WaitOptions::NOHANG), Ok(Some(_)) | Err(Errno::INTR)) {}
 }
 
-/// Whether the tool has children, including ended ones.
+/// Whether this process has children, including ones that have ended.
 fn has_children() -> bool {
     let options = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
     !matches!(waitid(WaitId::All, options), Err(Errno::CHILD))

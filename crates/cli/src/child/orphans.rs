@@ -10,23 +10,25 @@ use crate::system::{ProcessInfo, session_leader};
 /// A snapshot of the remaining descendants.
 #[derive(Debug)]
 pub(crate) struct Remaining {
-    /// Those in the tool's session, in whatever process group.
+    /// The descendants in tenure's session, in whatever process group.
     pub(crate) workers: Vec<ProcessInfo>,
-    /// Those that have left the session by `setsid`.
+    /// The descendants that have left the session by `setsid`.
     pub(crate) daemons: Vec<ProcessInfo>,
-    /// The parent of all orphans.
+    /// The id of the `tenure` process, which is the parent of all orphans.
     pub(crate) tool: Pid,
     /// The command's id, which is also that of its own group.
     pub(crate) command: Pid,
-    /// Whether that group has a process. Systems that list no workers know this too.
+    /// Whether the command's group still has a process. This is known even on systems that cannot
+    /// list the workers.
     pub(crate) has_group: bool,
-    /// Whether the command was started in the tool's group instead.
+    /// Whether the command was started in tenure's process group instead of its own.
     pub(crate) shares_group: bool,
 }
 
 impl Child {
     pub(crate) fn remaining(&self) -> Remaining {
-        // The usual case needs no look at `/proc`, since the tool adopts all orphans.
+        // The usual case needs no look at `/proc`: tenure adopts all orphans, so without children
+        // it has no descendants.
         let others = if has_children() { self.others() } else { Vec::new() };
         let session = Pid::as_raw(session_leader());
         let (workers, daemons) = others.into_iter().partition(|one| one.session == session);
@@ -82,7 +84,8 @@ impl Remaining {
     }
 }
 
-/// A group without an orphan has a parent that looks after it, such as a nested tool.
+/// Returns the processes outside of the command's group whose group contains an orphan that tenure
+/// has adopted. Any other group has a parent that looks after it, such as a nested `tenure`.
 fn in_orphaned_groups(all: &[ProcessInfo], tool: Pid, command: Pid) -> Vec<&ProcessInfo> {
     let has_orphan = |group| all.iter().any(|one| one.group == group && one.parent == Some(tool));
     all.iter().filter(|one| one.group != command.as_raw_pid() && has_orphan(one.group)).collect()

@@ -88,8 +88,8 @@ fn first_word_of_shell_code(program: &OsStr) -> Option<&[u8]> {
     Some(word)
 }
 
-/// The paths at which the system looks for a program; `None` if it has its own list, for lack of
-/// `PATH`.
+/// Returns the paths at which the system looks for a program, or `None` if `PATH` is unset and the
+/// system uses its built-in list.
 fn places_of(program: &OsStr) -> Option<Vec<PathBuf>> {
     if program.as_bytes().contains(&b'/') {
         return Some(vec![PathBuf::from(program)]);

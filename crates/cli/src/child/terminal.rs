@@ -1,11 +1,12 @@
 //! Hands the terminal to the command, and takes it back.
 //!
-//! A command in its own group is in the background of the terminal, so its first read would stop
-//! it. So it becomes the owner, like the job of a shell. In the end the tool takes the terminal
-//! back, since the shell that started the tool expects that.
+//! A command in its own process group is in the background of the terminal, so its first read would
+//! stop it. Its group is therefore made the terminal's owner (the foreground group), like the job
+//! of a shell. In the end tenure takes the terminal back, since the shell that started it expects
+//! that.
 //!
-//! The tool's own group may need the terminal too, for a pager. The kernel sends SIGTTIN or SIGTTOU
-//! to a group that uses the terminal without owning it, and the tool then moves the terminal there.
+//! Tenure's own group may need the terminal too, for a pager. The kernel sends SIGTTIN or SIGTTOU
+//! to a group that uses the terminal without owning it, and tenure then moves the terminal there.
 
 use std::{
     cell::{Cell, RefCell},
@@ -29,23 +30,24 @@ use super::{
 };
 use crate::system::{Recipients, group_of, is_ignored, session_leader, take_terminal};
 
-/// The controlling terminal of the tool and the command.
+/// The controlling terminal of tenure and the command.
 #[derive(Debug)]
 pub(crate) struct Terminal {
     tty: File,
-    /// `None` if its leader is outside of this PID namespace.
+    /// Tenure's own process group, or `None` if the group's leader is outside of this PID
+    /// namespace.
     own_group: Option<Pid>,
     /// Whether standard input is this terminal, so that the command will want to read it.
     is_input: bool,
     /// The terminal settings, such as echo and line mode.
     modes: Option<Termios>,
-    /// Whether the command was made the owner.
+    /// Whether the command's group was made the terminal's foreground group.
     handed_over: Cell<bool>,
     /// Whether the command gets the terminal whenever the job is in the foreground.
     is_for_command: Cell<bool>,
-    /// Each SIGINT that the tool itself gets, with its origin.
+    /// Receives each SIGINT that tenure itself gets, with its origin.
     interrupts: Option<RefCell<Interrupts>>,
-    /// Whether one of them was a Ctrl-C.
+    /// Whether tenure itself has received a SIGINT that came from Ctrl-C.
     has_sent_ctrl_c: Cell<bool>,
 }
 
@@ -81,18 +83,19 @@ impl Terminal {
         self.tty.as_fd()
     }
 
-    /// Whether the tool's group owns the terminal. Never if the group has no number here.
+    /// Whether tenure's process group owns the terminal. Always false if the group has no id in
+    /// this PID namespace.
     pub(crate) fn is_ours(&self) -> bool {
         self.own_group.is_some() && self.owner() == self.own_group
     }
 
-    /// Whether the command stays in the tool's group. Otherwise the tool could not take the
-    /// terminal back, since it cannot name that group.
+    /// Whether the command must stay in tenure's process group. This is the case if that group has
+    /// no id in this PID namespace, since tenure then could not take the terminal back.
     pub(super) fn is_shared(&self) -> bool {
         self.own_group.is_none()
     }
 
-    /// Whether the command becomes the owner at its start. Records the answer.
+    /// Decides whether the command gets the terminal at its start, and records the answer.
     ///
     /// In a pipeline it does not, since another command may be reading the terminal. If the command
     /// reads it nevertheless, it is stopped and then gets the terminal.
@@ -102,13 +105,14 @@ impl Terminal {
         handed_over
     }
 
-    /// Whether Ctrl-Z stops the tool, too. It does not if the tool was started with that signal
+    /// Whether Ctrl-Z stops tenure, too. It does not if tenure was started with that signal
     /// ignored, or shares its group with the command, which Ctrl-Z then stops by itself.
     pub(crate) fn has_job_control(&self) -> bool {
         !self.is_shared() && !is_ignored(libc::SIGTSTP)
     }
 
-    /// Makes the command's group the owner if the tool's group is the owner now.
+    /// Gives the terminal to the command's group if tenure's group owns it. Returns whether it was
+    /// handed over.
     pub(crate) fn hand_over(&self, child: &Child) -> bool {
         self.is_for_command.set(true);
         if !self.is_ours() {
@@ -129,12 +133,14 @@ impl Terminal {
         }
     }
 
-    /// Whether the command lacks the terminal although that is its input, and the job owns it.
+    /// Whether the command lacks the terminal although it is the standard input, because tenure's
+    /// own group owns it.
     pub(crate) fn is_withheld(&self) -> bool {
         self.is_input && self.is_ours()
     }
 
-    /// After `fg`, hands the terminal over unless the rest of the job has the better claim.
+    /// After `fg`, hands the terminal to the command, unless it is reserved for the rest of the
+    /// shell job, such as a pager.
     pub(crate) fn resume(&self, child: &Child) {
         if self.is_for_command.get() {
             self.hand_over(child);
@@ -152,8 +158,8 @@ impl Terminal {
     /// Gives the terminal to a process of the job that was stopped for using it. Returns whether
     /// the job can go on.
     ///
-    /// It cannot in the background. Nor can it if the tool's parent is part of the job: the parent
-    /// was stopped too, so the shell is about to take the terminal.
+    /// The job cannot go on if it is in the background. Nor can it if tenure's parent is part of
+    /// the job: the parent was stopped too, so the shell is about to take the terminal.
     pub(crate) fn yield_to_job(&self, child: &Child) -> bool {
         self.is_for_command.set(false);
         if getppid().and_then(|parent| group_of(Some(parent))) != self.own_group {
@@ -162,13 +168,14 @@ impl Terminal {
         self.continue_job()
     }
 
-    /// Continues the tool's group if that owns the terminal. Returns whether it does.
+    /// Sends SIGCONT to tenure's process group if that group owns the terminal. Returns whether it
+    /// was sent.
     fn continue_job(&self) -> bool {
         self.is_ours() && kill_current_process_group(Signal::CONT).is_ok()
     }
 
-    /// Who has yet to be interrupted, if Ctrl-C was typed while the command ran. A surrounding
-    /// script or loop ends only if it gets the signal, and sees the tool die of it.
+    /// Returns who must still be sent SIGINT, if Ctrl-C was typed while the command ran. A
+    /// surrounding script or loop ends only if it gets the signal, and sees tenure die of it.
     ///
     /// `only_command` says that the command's group has got a Ctrl-C as the terminal's owner.
     pub(crate) fn missed_by_ctrl_c(
@@ -176,7 +183,8 @@ impl Terminal {
         end: CommandEnd,
         only_command: bool,
     ) -> Option<Recipients> {
-        // An interactive program has dealt with it, and no script has called the tool.
+        // An interactive program that succeeds has handled Ctrl-C itself. If tenure also leads its
+        // own process group, no script has called it, so nobody needs the signal.
         if end == CommandEnd::Status(0) && self.own_group == Some(getpid()) {
             return None;
         }
@@ -191,7 +199,7 @@ impl Terminal {
         None
     }
 
-    /// Whether the tool has got a SIGINT from the terminal since the last call.
+    /// Whether tenure has received a SIGINT from the terminal since the last call.
     pub(crate) fn take_ctrl_c(&self) -> bool {
         let Some(interrupts) = &self.interrupts else { return false };
         let is_ctrl_c = witness::include_ctrl_c(&mut interrupts.borrow_mut());
@@ -201,14 +209,14 @@ impl Terminal {
         is_ctrl_c
     }
 
-    /// Makes the tool's group the owner again, unless another process has taken the terminal in the
-    /// meantime.
+    /// Makes tenure's group the terminal's owner again, unless another process has taken the
+    /// terminal in the meantime.
     pub(crate) fn take_back(&self) {
         if !self.handed_over.replace(false) {
             return;
         }
-        // A shell takes the terminal when its job is stopped. One outside of this PID namespace has
-        // no number here.
+        // A shell takes the terminal when its job is stopped. A shell outside of this PID namespace
+        // has no group id here.
         let starters = [getppid(), session_leader()].map(|process| group_of(Some(process?)));
         if let (Some(own_group), Some(owner)) = (self.own_group, self.owner())
             && !starters.contains(&Some(owner))
@@ -220,8 +228,8 @@ impl Terminal {
 
     /// Takes the terminal back from a command that has ended.
     ///
-    /// If a signal ended the command, it may have left the terminal without echo. A shell corrects
-    /// that for its own jobs, but here the job that ends is the tool.
+    /// If a signal ended the command, it may have left the terminal without echo, so the settings
+    /// are restored. A shell does that for its own jobs, but here the shell's job is tenure.
     pub(crate) fn take_back_from_ended(&self, by_signal: bool) {
         let had_it = self.handed_over.get();
         self.take_back();
@@ -251,7 +259,7 @@ fn writes_to_pipe() -> bool {
     })
 }
 
-/// Returns the terminal to the tool's parent in any case, even after a panic.
+/// Returns the terminal to tenure's parent in any case, even after a panic.
 impl Drop for Terminal {
     fn drop(&mut self) {
         self.take_back();

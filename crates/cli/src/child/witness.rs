@@ -1,8 +1,8 @@
 //! Notices a Ctrl-C that only the command's group gets.
 //!
 //! The terminal sends SIGINT to the group that owns it. If the command catches the signal, its exit
-//! status does not show that. So an idle copy of the tool joins the group, and asks the kernel who has
-//! sent each SIGINT: `timeout` and other programs signal that group too.
+//! status does not show that. So an idle copy of tenure, the *witness*, joins the group, and asks
+//! the kernel who has sent each SIGINT: `timeout` and other programs signal that group too.
 
 use std::{
     io,
@@ -16,24 +16,25 @@ use signal_hook::iterator::{SignalsInfo, exfiltrator::WithRawSiginfo};
 
 use crate::system;
 
-/// The name under which the tool is the witness.
+/// The program name (`argv[0]`) that makes tenure run as the witness.
 pub(crate) const NAME: &str = "tenure-witness";
 
 /// The SIGINTs that this process gets, with their origins.
 pub(super) type Interrupts = SignalsInfo<WithRawSiginfo>;
 
-/// Whether the terminal has sent one of them.
+/// Whether one of the pending SIGINTs came from the terminal.
 pub(super) fn include_ctrl_c(interrupts: &mut Interrupts) -> bool {
     interrupts.pending().any(is_ctrl_c)
 }
 
-/// Only Linux gives this code.
+/// Whether the kernel sent this signal, as it does for Ctrl-C. Only Linux reports this code.
 fn is_ctrl_c(signal: libc::siginfo_t) -> bool {
     const FROM_KERNEL: i32 = 0x80;
     signal.si_code == FROM_KERNEL
 }
 
-/// The program of the witness. It succeeds at the first Ctrl-C, and fails at the end of its input.
+/// The main function of the witness process. It exits with success at the first Ctrl-C, and with
+/// failure at the end of its input.
 pub(crate) fn watch() -> ExitCode {
     let Ok(mut interrupts) = Interrupts::new([libc::SIGINT]) else { return ExitCode::FAILURE };
     let handle = interrupts.handle();
@@ -52,7 +53,8 @@ pub(crate) fn watch() -> ExitCode {
     ExitCode::FAILURE
 }
 
-/// Starts a witness in this group. Without one, only a command that dies of Ctrl-C shows it.
+/// Starts a witness process in this process group. Without a witness, a Ctrl-C is noticed only if
+/// the command dies of it.
 pub(super) fn start(group: Pid) -> Option<Child> {
     if system::is_ignored(libc::SIGINT) {
         return None;
@@ -60,14 +62,14 @@ pub(super) fn start(group: Pid) -> Option<Child> {
     let mut witness = Command::new("/proc/self/exe");
     witness.arg0(NAME).process_group(group.as_raw_nonzero().get());
     witness.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
-    // They are meant for the command.
+    // Block the signals that are sent to this group, since they are meant for the command.
     system::block_all_signals(&mut witness);
     witness.spawn().ok()
 }
 
 /// Ends a witness, and returns whether it has seen Ctrl-C.
 pub(super) fn dismiss(mut witness: Child) -> bool {
-    // SIGSTOP cannot be blocked.
+    // Continue the witness in case it was stopped, since it cannot block SIGSTOP.
     _ = kill_process(Pid::from_child(&witness), Signal::CONT);
     witness.wait().is_ok_and(|status| status.success())
 }

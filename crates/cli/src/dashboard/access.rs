@@ -66,8 +66,9 @@ impl Access {
         None
     }
 
-    /// Any site can point a name of its own at this address, and then read the answers as its own
-    /// (DNS rebinding). It cannot do that with an IP address.
+    /// Whether the dashboard answers requests for this `Host`. Unknown names are refused, since any
+    /// site can point a name of its own at this address, and then read the answers as its own (DNS
+    /// rebinding). A site cannot do that with an IP address.
     fn knows(&self, host: &str) -> bool {
         if self.hosts.iter().any(|name| name.eq_ignore_ascii_case(host)) {
             return true;
@@ -100,7 +101,8 @@ pub(super) async fn guard(
     response
 }
 
-/// The page runs only its own scripts, cannot turn text into markup, and is part of no other page.
+/// The security headers of every response. With them, the page runs only its own scripts, cannot
+/// turn text into markup, and cannot be embedded in another page.
 const HEADERS: [(&str, &str); 7] = [
     (
         "content-security-policy",
@@ -125,8 +127,8 @@ fn host(headers: &HeaderMap) -> Option<Authority> {
     }
 }
 
-/// A bearer token, or the password of HTTP Basic. A browser asks for the latter by itself, so the
-/// token is never in a URL or a cookie.
+/// Returns the token that the request presents, as a bearer token or as the password of HTTP Basic.
+/// A browser asks for that password by itself, so the token is never in a URL or a cookie.
 fn presented_token(headers: &HeaderMap) -> Option<Vec<u8>> {
     let (scheme, credentials) = headers.get(AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
     match scheme.to_ascii_lowercase().as_str() {
@@ -159,13 +161,14 @@ fn read_token(path: &Path) -> Result<Vec<u8>, Failure> {
     Ok(token.to_vec())
 }
 
-/// Editors on Windows begin a file with it.
+/// The UTF-8 byte order mark, with which editors on Windows begin a file.
 const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
-/// Nothing limits the attempts, so a token must be too long to guess.
+/// The minimum length of an access token. Nothing limits the attempts, so a token must be too long
+/// to guess.
 const MIN_TOKEN: usize = 16;
 
 const MAX_TOKEN: usize = 1024;
 
-/// The file may be a device without end.
+/// The most bytes to read from the token file, which may be a device without end.
 const MAX_READ: u64 = 4096;

@@ -21,7 +21,7 @@ use crate::{
     script::doctor_json,
 };
 
-/// A part of the table.
+/// Returns the page of the table of locks that `query` selects, with the totals.
 pub(super) fn locks(board: &Board, query: &TableQuery, now: Instant) -> Object {
     let current = board.current();
     let rows = current.map(|current| query.apply(current.rows(), now)).unwrap_or_default();
@@ -59,7 +59,7 @@ pub(super) fn servers(board: &Board, now: Instant) -> Object {
         .text("doctor_error", report.and_then(Result::err).map(String::as_str))
 }
 
-/// The members that every answer has.
+/// Returns the JSON members that every answer has, such as the dashboard's status.
 fn status(board: &Board, now: Instant) -> Object {
     let status = match (board.current(), board.trouble()) {
         (Some(_), None) => "live",

@@ -1,6 +1,6 @@
 //! The files of the page, which are part of the program.
 
-/// The path, the media type and the content of each.
+/// The path, the media type and the content of each file.
 pub(super) const ASSETS: &[(&str, &str, &str)] = &[
     ("/", "text/html; charset=utf-8", include_str!("assets/index.html")),
     ("/style.css", "text/css; charset=utf-8", include_str!("assets/style.css")),

@@ -1,4 +1,5 @@
-//! What the sampler has learned, and all pages read.
+//! The *board*: the shared state that the sampler writes, and that pages and Prometheus scrapes
+//! read.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -65,13 +66,15 @@ impl SharedBoard {
         }
     }
 
-    /// Keeps the sampler going. Waits for it briefly if it has rested.
+    /// Notes a page's request, which keeps the sampler running. If the sampler was idle, waits
+    /// briefly for fresh samples.
     pub(super) async fn refresh_for_page(&self) {
         self.change_demand(|demand| demand.visit(Instant::now()));
         self.until_awake().await;
     }
 
-    /// Has each lock read once, unless an open page already keeps the samples current.
+    /// Makes the sampler read each lock once for a Prometheus scrape, unless an open page already
+    /// keeps the samples current.
     pub(super) async fn refresh_for_scrape(&self) {
         if self.lock().demand.has_page() {
             return self.until_awake().await;
@@ -105,12 +108,13 @@ pub(super) struct Board {
     locks: BTreeMap<LockKey, Watched>,
     round: Option<Round>,
     round_error: Option<String>,
-    /// The last complete scan.
+    /// The last complete search for new locks.
     scan: Option<Scan>,
     scan_error: Option<String>,
-    /// Whether the last round gave the state of no lock.
+    /// Whether the last round of samples left no lock with a known state. This is also true before
+    /// the first round, and for an empty table.
     is_blind: bool,
-    /// When the last trouble began or ended.
+    /// When the last outage, full or partial, began or ended.
     status_since: Instant,
     /// When a scan last found a lock for which there was no room.
     refused_at: Option<Instant>,
@@ -123,7 +127,7 @@ pub(super) struct Board {
 pub(super) struct Round {
     pub(super) began: Instant,
     pub(super) ended: Instant,
-    /// From its beginning to that of the next.
+    /// The time from the beginning of this round to that of the next.
     pub(super) interval: Duration,
 }
 
@@ -131,7 +135,7 @@ pub(super) struct Round {
 #[derive(Clone, Copy, Debug)]
 struct Scan {
     began: Instant,
-    /// The least time from its beginning to that of the next.
+    /// The least time from the beginning of this scan to that of the next.
     interval: Duration,
 }
 
@@ -142,10 +146,10 @@ pub(super) struct Checkup {
     pub(super) report: Result<Report, String>,
 }
 
-/// For the sampler.
+/// The methods that the sampler uses.
 impl Board {
-    /// The keys for the next round, and whether those are all. For a scrape, it leaves out those
-    /// that the scan has just read.
+    /// Returns the keys to read in the next round, and whether those are all locks in the table.
+    /// For a scrape, the keys that the scan has just read are left out.
     pub(super) fn keys_to_read(&self) -> (Vec<LockKey>, bool) {
         let scraped = self.demand.scan.wanted.filter(|_| !self.demand.has_page());
         let followed = self.locks.iter().filter(|(_, lock)| lock.is_followed());
@@ -154,7 +158,9 @@ impl Board {
         (unread.into_iter().map(|(key, _)| key.clone()).collect(), read.is_empty())
     }
 
-    /// The jobs whose end must be seen between two scrapes. With an open page, the rounds see it.
+    /// Returns the keys of the running jobs, which are polled between two scrapes so that their end
+    /// is seen. It returns none without a recent scrape, or while a page is open, since the rounds
+    /// then see the end.
     pub(super) fn running_jobs(&self, now: Instant) -> Vec<LockKey> {
         let is_scraped = self.demand.scan.wanted.is_some_and(|it| now < it + MAX_SCRAPE_INTERVAL);
         if !is_scraped || self.demand.has_page() {
@@ -164,8 +170,8 @@ impl Board {
         running.map(|(key, _)| key.clone()).take(MAX_RUNNING_JOBS).collect()
     }
 
-    /// Takes the result of a round that asked for these keys. Those without a sample are free.
-    /// `error` says why some samples are unknown.
+    /// Records the result of a round that read these keys. A key without a sample is free. `error`
+    /// says why some samples are unknown.
     pub(super) fn record_round(
         &mut self,
         round: Round,
@@ -192,7 +198,7 @@ impl Board {
         self.change_status(|board| board.round_error = error);
     }
 
-    /// Notes that nothing is known since the last round.
+    /// Records a round that failed: the state of all locks is unknown since their last sample.
     pub(super) fn record_failed_round(&mut self, error: String) {
         let capacity = timeline::capacity(self.locks.len());
         for lock in self.locks.values_mut().filter(|lock| lock.is_followed()) {
@@ -202,8 +208,9 @@ impl Board {
         self.change_status(|board| board.round_error = Some(error));
     }
 
-    /// Takes a lock that a scan has found. One that is in the table is left to the rounds while a
-    /// page is open, or if a round may already have a newer sample.
+    /// Records a lock that a scan has found. If the lock is already in the table, the sample is
+    /// ignored while a page is open, which keeps the rounds running, or if a round may already have
+    /// a newer sample.
     pub(super) fn discover(&mut self, key: LockKey, sample: Sample) {
         let has_page = self.demand.has_page();
         match self.locks.get(&key) {
@@ -238,7 +245,8 @@ impl Board {
         let was_reported = before.as_ref().is_some_and(Watched::has_vanished);
         let was_running = before.as_ref().is_some_and(Watched::is_running);
         let lock = Watched::after(before, sample, capacity);
-        // The next run replaces the record, so this line may be the only trace.
+        // Log the failure: the next run replaces the job's record, so this line may be the only
+        // trace.
         if was_running && lock.job().and_then(Job::has_failed) == Some(true) {
             print_message(&format!("the job {} has failed", Shown::quoted(key.as_bytes())));
         }
@@ -264,10 +272,10 @@ impl Board {
     }
 }
 
-/// For pages and metrics.
+/// The methods that pages and metrics use.
 impl Board {
-    /// The samples for a page. `None` before the first round of its visit, and while no lock can
-    /// be read.
+    /// Returns the samples for a page. `None` until a round that began after the page was opened
+    /// has ended, and while no lock can be read.
     pub(super) fn current(&self) -> Option<Current<'_>> {
         self.latest().filter(|latest| self.demand.is_of_this_visit(latest.round.began))
     }
@@ -291,7 +299,8 @@ impl Board {
         Some((error, self.status_since))
     }
 
-    /// The latest checkup, unless a trouble has begun or ended since it began.
+    /// Returns the latest run of `doctor`, unless an outage has begun or ended since that run
+    /// began.
     pub(super) fn checkup(&self) -> Option<&Checkup> {
         self.checkup.as_ref().filter(|checkup| checkup.began >= self.status_since)
     }
@@ -301,12 +310,14 @@ impl Board {
         self.round.map(|round| round.interval)
     }
 
-    /// The time between two scans; `None` until the first of this visit has ended.
+    /// Returns the time between two scans, or `None` until the first scan since a page was opened
+    /// has ended.
     pub(super) fn scan_interval(&self) -> Option<Duration> {
         self.scan.filter(|scan| self.demand.is_of_this_visit(scan.began)).map(|scan| scan.interval)
     }
 
-    /// Whether the locks may be counted for a scrape. During trouble, counts are only lower bounds.
+    /// Whether the last complete scan is recent enough to count the locks for a scrape. During an
+    /// outage any complete scan suffices, and the counts are only lower bounds.
     pub(super) fn has_recent_scan(&self, now: Instant) -> bool {
         self.scan.is_some_and(|scan| {
             self.trouble().is_some() || now < scan.began + 2 * scan.interval + MAX_SCRAPE_INTERVAL
@@ -366,19 +377,21 @@ impl<'a> Current<'a> {
     }
 }
 
-/// Less than the 5 s after which a page gives up.
+/// The longest time that a page's request waits for fresh samples. It is less than the 5 s after
+/// which a page gives up.
 const PAGE_WAIT: Duration = Duration::from_secs(2);
 
-/// Less than the 10 s after which Prometheus gives up by default.
+/// The longest time that a scrape waits for fresh samples. It is less than the 10 s after which
+/// Prometheus gives up by default.
 const SCRAPE_WAIT: Duration = Duration::from_secs(6);
 
-/// Prometheus itself drops a sample at this age.
+/// The longest expected time between two scrapes. Prometheus itself drops a sample at this age.
 const MAX_SCRAPE_INTERVAL: Duration = Duration::from_secs(5 * 60);
 
-/// Bounds the memory, and the work of a round.
+/// The most locks that the board tracks. This bounds the memory, and the work of a round.
 const MAX_LOCKS: usize = 50_000;
 
-/// Bounds the work between two scrapes.
+/// The most running jobs that are polled between two scrapes, to bound that work.
 const MAX_RUNNING_JOBS: usize = 1_000;
 
 /// How long the timeline of a free lock is kept, as long as there is room.

@@ -37,7 +37,8 @@ pub(super) async fn serve(
     }
 }
 
-/// A connection that fails concerns only its client, so its error is not reported.
+/// Serves one connection until it ends, or reaches its maximum age. An error is not reported, since
+/// it concerns only that client.
 async fn serve_one(stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static, router: Router) {
     let mut http = http1::Builder::new();
     http.timer(TokioTimer::new()).header_read_timeout(MAX_SILENCE);
@@ -55,11 +56,11 @@ pub(super) fn capacity() -> usize {
     usize::try_from(descriptors / 2).unwrap_or(usize::MAX).min(MAX_CONNECTIONS)
 }
 
-/// An open page uses three.
+/// The most connections that are served at a time. An open page uses three.
 const MAX_CONNECTIONS: usize = 256;
 
-/// The time for the head of each request, counted from the previous answer. A page asks twice a
-/// second, and Prometheus connects again.
+/// The timeout for reading the headers of each request, counted from the previous answer. A page
+/// asks twice a second, and Prometheus connects again.
 const MAX_SILENCE: Duration = Duration::from_secs(5);
 
 /// hyper has no time limit for a client that does not read, so each connection ends at this age.

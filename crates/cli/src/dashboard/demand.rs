@@ -1,4 +1,5 @@
-//! Who needs samples: an open page all the time, and a scrape once.
+//! Tracks who needs samples. An open page needs them continuously, and a Prometheus scrape needs
+//! them once.
 
 use std::time::{Duration, Instant};
 
@@ -10,12 +11,13 @@ pub(super) struct Demand {
     visit: Option<Visit>,
 }
 
-/// A scan or a round.
+/// The demand for one kind of pass: a scan, which finds locks, or a round, which reads the known
+/// locks.
 #[derive(Debug, Default)]
 pub(super) struct Pass {
-    /// When a scrape last asked for one.
+    /// When a scrape last asked for this pass.
     pub(super) wanted: Option<Instant>,
-    /// When the last one began that has ended, even with an error.
+    /// When the last finished pass began, even if it ended with an error.
     pub(super) tried: Option<Instant>,
 }
 
@@ -29,7 +31,7 @@ impl Pass {
     }
 }
 
-/// A time in which some page was always open.
+/// An unbroken period during which at least one page was open.
 #[derive(Clone, Copy, Debug)]
 struct Visit {
     began: Instant,
@@ -43,7 +45,7 @@ impl Demand {
         self.visit = Some(Visit { began, last_request: now });
     }
 
-    /// `None` if no page is open.
+    /// Returns since when a page has been open without a break, or `None` if no page is open.
     pub(super) fn page_open_since(&self, now: Instant) -> Option<Instant> {
         let visit = self.visit?;
         (now.saturating_duration_since(visit.last_request) < PAGE_SILENCE).then_some(visit.began)
@@ -53,8 +55,9 @@ impl Demand {
         self.page_open_since(Instant::now()).is_some()
     }
 
-    /// Whether a pass that began at this time may be shown on a page. After an earlier one, the
-    /// sampler may have rested for any time.
+    /// Whether a scan or round that began at this time may be shown on a page, which requires that
+    /// it began during the latest visit. After an earlier one, the sampler may have been idle for
+    /// any length of time.
     pub(super) fn is_of_this_visit(&self, began: Instant) -> bool {
         self.visit.is_some_and(|visit| began >= visit.began)
     }

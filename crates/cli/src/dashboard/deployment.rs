@@ -13,7 +13,7 @@ impl Deployment {
         Self(Arc::new(name.map(OnceLock::from).unwrap_or_default()))
     }
 
-    /// `None` until [`Deployment::learn_name`] has ended.
+    /// Returns the name. Without `--name`, it is `None` until [`Deployment::learn_name`] has ended.
     pub(super) fn name(&self) -> Option<&str> {
         self.0.get().map(String::as_str)
     }

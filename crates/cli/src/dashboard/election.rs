@@ -19,7 +19,8 @@ pub(super) struct Election {
 }
 
 impl Election {
-    /// The election after another sample. `None` if the lock is none, or is no longer one.
+    /// Returns the election's state after another sample, or `None` if the lock is not, or no
+    /// longer, an election.
     pub(super) fn after(
         before: Option<Self>,
         lock: &Inspection,
@@ -39,7 +40,8 @@ impl Election {
         if retirement.is_some_and(|run| Some(run.fencing_token) > before.term) {
             return None;
         }
-        // Candidates before 0.1.2 do not mark their lock token.
+        // In a known election, any holder that is not cooling down counts as the leader, since
+        // candidates before 0.1.2 do not mark their lock token.
         if lock.held.as_ref().is_some_and(|held| !is_cooling_down(&held.holder)) {
             return Some(Self { term: before.term, ..led });
         }

@@ -9,7 +9,7 @@ use tenure::{FencingToken, Holder};
 pub(super) enum LockState {
     /// Too few servers know whether the lock is held.
     Unknown,
-    /// It is not held, but cannot be acquired.
+    /// The lock is not held, but cannot be acquired.
     Blocked,
     /// The key has no TTL.
     NoExpiry,
@@ -69,11 +69,12 @@ impl TtlSample {
     }
 }
 
-/// Covers the server's rounding, and the drift of its clock between two samples.
+/// The tolerance when two TTL samples are compared. It covers the server's rounding, and the drift
+/// of its clock between the samples.
 const CLOCK_SLACK: Duration = Duration::from_millis(50);
 
-/// Tells one hold from the next, which may have the same label. Holders of other libraries all look
-/// alike, so a change between them counts as a renewal.
+/// The holder and the fencing token, which tell one hold from the next even if both have the same
+/// label. Holders of other libraries all look alike, so a change between them counts as a renewal.
 pub(super) type Grant = (Holder, Option<FencingToken>);
 
 /// One grant of a lock with a TTL.
@@ -87,7 +88,7 @@ pub(super) struct Hold {
 }
 
 impl Hold {
-    /// The hold after another sample. It begins anew if the grant is another.
+    /// Returns the hold after another sample. A different grant starts a new hold.
     pub(super) fn after(before: Option<Self>, grant: Grant, latest: TtlSample) -> Self {
         let first_left = latest.left;
         match before {

@@ -6,14 +6,14 @@ use tenure::{FencingToken, JobState, PastRun};
 
 use crate::judgement::{Job, Outcome};
 
-/// What the samples of a job have shown. Each part is `None` until one has.
+/// What the samples of a job have shown. Each field is `None` until a sample has revealed it.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct JobResults {
     /// Whether the last run that has ended was no success.
     pub(super) has_failed: Option<bool>,
     /// When the last successful run ended, since the epoch.
     pub(super) last_success: Option<Duration>,
-    /// The run whose end no sample has shown yet.
+    /// The fencing token of the run whose end no sample has shown yet.
     running: Option<FencingToken>,
 }
 
@@ -35,7 +35,9 @@ impl JobResults {
         }
     }
 
-    /// A run that has ended unseen may have failed. An earlier failure lasts until a known success.
+    /// Records that this run is in progress. If the previous run ended between samples, it may have
+    /// failed, so an earlier success becomes unknown. An earlier failure lasts until a known
+    /// success.
     fn during(mut self, run: FencingToken) -> Self {
         let has_missed_an_end = self.running.is_some_and(|earlier| earlier != run);
         if has_missed_an_end && self.has_failed == Some(false) {

@@ -26,7 +26,8 @@ pub(super) fn text(board: &Board, now: Instant) -> String {
         gauges.one("tenure_dashboard_incomplete", help, u8::from(!is_complete));
         let age = current.sample_age(now).as_secs_f64();
         gauges.one("tenure_dashboard_sample_age_seconds", "Age of the oldest sample.", age);
-        // The first scan finds the locks one by one, and a part of them would look like all.
+        // Count the locks only after a complete scan. The first scan finds them one by one, and a
+        // partial count would look like the total.
         if board.has_recent_scan(now) {
             let help = "Whether there are more locks than the dashboard counts.";
             gauges.one("tenure_dashboard_truncated", help, u8::from(board.is_truncated()));
@@ -114,7 +115,7 @@ impl Counted<'_> {
         self.known(self.current.rows().filter(|(_, lock)| is_counted(lock)).count() as u64)
     }
 
-    /// A count, unless it is a zero that only says that locks are missing.
+    /// Returns the count, or `None` if it is zero while some locks could not be read.
     fn known(&self, count: u64) -> Option<u64> {
         (count > 0 || self.is_complete).then_some(count)
     }

@@ -7,7 +7,8 @@ use super::{board::Current, gauges::Gauges, watched::Watched};
 /// The most series that one of these metrics has.
 const MAX_KEYS: usize = 1_000;
 
-/// Shorter holds and waits have no series, since ordinary locks may have any number of keys.
+/// The duration beyond which a hold or a wait gets its own series. Shorter ones get none, since
+/// ordinary locks may have any number of keys.
 const LONG: Duration = Duration::from_secs(5 * 60);
 
 pub(super) fn append(gauges: &mut Gauges, current: Current<'_>, now: Instant) {
@@ -17,7 +18,7 @@ pub(super) fn append(gauges: &mut Gauges, current: Current<'_>, now: Instant) {
     }
 }
 
-/// Keeps the series that an alert would read, if there are too many.
+/// Keeps at most `MAX_KEYS` series, those with the worst values, since an alert would read these.
 fn the_worst(mut series: Vec<(&[u8], f64)>, worst: Worst) -> Vec<(&[u8], f64)> {
     series.sort_by(|(_, one), (_, other)| match worst {
         Worst::Highest => other.total_cmp(one),

@@ -55,7 +55,7 @@ pub(crate) fn dashboard(wanted: &DashboardArgs) -> Result<u8, Failure> {
     let client = client.with_prefix(wanted.selection.prefix.as_str());
     let options = wanted.selection.list_options();
     let mut events = Events::watch().map_err(cannot_watch)?;
-    // A listing checks its pattern before it sends anything.
+    // Poll a listing once to validate the pattern, which it checks before it sends anything.
     let first = events.poll(pin!(client.list(options.clone()).next()));
     if let Some(Some(Err(error @ ListError::InvalidPattern { .. }))) = first {
         return Err(Failure::new(exit::USAGE, chain(&error)));
@@ -76,12 +76,13 @@ pub(crate) fn dashboard(wanted: &DashboardArgs) -> Result<u8, Failure> {
         print_message("the dashboard speaks plain HTTP, so its token is not encrypted on the way");
     }
     show(&format!("http://{}/\n", listener.local_addr().map_err(failed)?))?;
-    // No request changes anything, so none needs to finish.
+    // Exit without waiting for open requests, since none of them changes anything.
     runtime.block_on(async {
         tokio::select! {
             _ = signal => Ok(0),
             never = connections::serve(listener, router, connections::capacity()) => match never {},
-            // Only a panic ends it. Its last samples must not stay on the pages.
+            // Only a panic ends the sampler. Exit, so that its last samples do not stay on the
+            // pages.
             _ = sampling => Err(Failure::new(exit::UNKNOWN, "the sampler has stopped")),
         }
     })

@@ -1,9 +1,9 @@
 //! Reads the servers for all pages and scrapes, which share its samples.
 //!
-//! Four loops run at their own pace. Scans find locks, and are rare if there are many keys. Rounds
-//! read the locks that scans have found, so a release shows soon however many other keys there are.
-//! One loop follows running jobs between scrapes. Checkups run `doctor`. The others rest while
-//! nobody needs them.
+//! Four loops run at their own pace. *Scans* find locks, and are rare if there are many keys.
+//! *Rounds* read the locks that scans have found, so a release shows soon however many other keys
+//! there are. A third loop follows running jobs between scrapes. *Checkups* run `doctor`. All loops
+//! but the checkups rest while nobody needs them.
 
 use std::{
     collections::HashMap,
@@ -22,12 +22,12 @@ use super::{
 };
 use crate::{duration::seconds, failure::chain};
 
-/// Fills the board.
+/// Reads the servers, and writes the samples to the shared board.
 #[derive(Debug)]
 pub(super) struct Sampler {
     pub(super) client: Client,
     pub(super) options: ListOptions,
-    /// The lock that checkups try.
+    /// The lock that `doctor` acquires as a trial.
     pub(super) trial: Lock,
     pub(super) board: SharedBoard,
     pub(super) deployment: Deployment,
@@ -36,7 +36,7 @@ pub(super) struct Sampler {
 /// The samples of one round.
 struct Reading {
     samples: HashMap<LockKey, Sample>,
-    /// Why some of them are unknown.
+    /// Why some of the samples are unknown.
     error: Option<String>,
 }
 
@@ -59,7 +59,8 @@ impl Sampler {
             let released_before = std::mem::take(&mut just_released);
             let discover = |key: LockKey, sample: Sample| {
                 if !sample.is_in_use() {
-                    // Most keys are used only once, and would flood the table.
+                    // Add a free lock only if it was granted again since the previous scan. Most
+                    // keys are used only once, and would flood the table.
                     let fence = sample.inspection.last_number;
                     just_released.insert(key.clone(), fence);
                     if released_before.get(&key).is_none_or(|before| *before == fence) {
@@ -79,7 +80,8 @@ impl Sampler {
                 }
                 Err(error) => {
                     self.board.lock().record_failed_scan(chain(&error));
-                    // It may have scanned all shards but one, so it pauses too.
+                    // A failed scan may still have scanned all shards but one, so pause after a
+                    // failure as well.
                     took.max(MIN_SCAN_PAUSE)
                 }
             };
@@ -113,7 +115,8 @@ impl Sampler {
         }
     }
 
-    /// The next run replaces the record of a run, perhaps long before the next scrape.
+    /// Polls the running jobs between scrapes, to see how they end. The next run replaces a run's
+    /// record, perhaps long before the next scrape.
     async fn running_jobs(&self) -> Infallible {
         loop {
             sleep(JOB_PAUSE).await;
@@ -126,7 +129,7 @@ impl Sampler {
                     self.board.lock().discover(key, sample);
                 }
             };
-            // The next scrape reports an outage.
+            // Ignore errors, since the next scrape reports an outage.
             _ = self.list(self.options.clone().only(keys), take).await;
         }
     }
@@ -167,7 +170,7 @@ impl Sampler {
         while let Some(listed) = listing.next().await {
             let (key, sample) = Sample::of(listed?, asked);
             take(key, sample);
-            // A scan must not keep the thread from the rounds.
+            // Yield now and then, so that a long scan does not starve the rounds on this thread.
             tokio::task::coop::consume_budget().await;
         }
         Ok(())
@@ -188,27 +191,32 @@ impl Sampler {
     }
 }
 
-/// Scans take a tenth of the time at most. The quicker of two counts, so that one stall of a server
-/// does not hide new locks for long.
+/// Returns the pause after a scan, chosen so that scans take at most a tenth of the time. The
+/// quicker of the last two scans counts, so that one stall of a server does not hide new locks for
+/// long.
 fn scan_pause(took: Duration, took_before: Duration) -> Duration {
     (9 * took.min(took_before)).max(MIN_SCAN_PAUSE)
 }
 
 const MIN_SCAN_PAUSE: Duration = Duration::from_secs(1);
 
-/// Short enough for a page to show a release within 2 s. A listing also paces itself.
+/// The pause between two rounds, short enough for a page to show a release within 2 s. A listing
+/// also paces itself.
 const ROUND_PAUSE: Duration = Duration::from_millis(500);
 
-/// A result that lasts for less time than this may go unseen.
+/// The pause between two polls of the running jobs. A result that lasts for less time may go
+/// unseen.
 const JOB_PAUSE: Duration = Duration::from_secs(1);
 
-/// How much longer than the last one a round may take before the samples count as old.
+/// How much longer than expected a round may take before an outage is reported.
 const SAMPLE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// After a rest, a round may have many more locks than the last one. Each may take this long.
+/// The time that a round is expected to need for each lock. It matters after an idle period, when a
+/// round may have many more locks than the last one.
 const TIME_PER_LOCK: Duration = Duration::from_micros(100);
 
-/// A checkup acquires a trial lock, and what it checks seldom changes.
+/// The time between two runs of `doctor`. Each acquires a trial lock, and what it checks seldom
+/// changes.
 const CHECKUP_INTERVAL: Duration = Duration::from_secs(60);
 
 #[cfg(test)]

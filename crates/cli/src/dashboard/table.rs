@@ -18,7 +18,7 @@ pub(super) type Row<'a> = (&'a [u8], &'a Watched);
 /// The rows that a page asks for.
 #[derive(Debug)]
 pub(super) struct TableQuery {
-    /// In lower case.
+    /// The text to search for in keys and labels, in lower case.
     filter: String,
     state: Option<LockState>,
     group: Option<Group>,
@@ -28,7 +28,7 @@ pub(super) struct TableQuery {
     pub(super) limit: usize,
 }
 
-/// Says whether a lock belongs to a group that is not a state.
+/// A filter for a group of locks that is not a `LockState`, such as the overloaded ones.
 type Group = fn(&Watched) -> bool;
 
 /// Gives the value by which a row is sorted.
@@ -143,7 +143,8 @@ fn column(name: &str) -> Option<Column> {
             _ => Time(lock.ttl_left(now)),
         },
         "waiting" => |(_, lock), _| {
-            // Most callers of an overloaded lock wait in their clients, uncounted.
+            // Sort an overloaded lock as having the most waiters, since most of its callers wait in
+            // their clients, uncounted.
             Count(if lock.activity().is_overloaded() { Some(u64::MAX) } else { lock.waiting() })
         },
         "longest_wait" => |(_, lock), now| Time(lock.longest_wait(now)),
@@ -185,7 +186,7 @@ impl Tally {
 /// The numbers of locks, of their waiters, and of jobs.
 #[derive(Debug, Default)]
 pub(super) struct Counts {
-    /// By [`Watched::lasting_state`].
+    /// The number of locks in each [`Watched::lasting_state`].
     pub(super) by_state: Vec<(LockState, u64)>,
     pub(super) total: u64,
     pub(super) held: u64,

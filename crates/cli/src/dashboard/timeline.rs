@@ -18,14 +18,15 @@ pub(super) struct Occupancy {
     /// The fencing token of the holder, or of the latest share.
     pub(super) fence: Option<FencingToken>,
     pub(super) waiting: Option<u64>,
-    /// The first [`MAX_WAITERS`].
+    /// The first [`MAX_WAITERS`] waiters in the queue.
     pub(super) waiters: Vec<Holder>,
 }
 
 impl Occupancy {
     pub(super) fn of(inspection: &Inspection, activity: Activity) -> Self {
         if activity.is_changing_hands {
-            // The holder of one sample has not held the lock until the next.
+            // Record no holder, since the one in this sample does not keep the lock until the next
+            // sample.
             return Self { activity, ..Self::default() };
         }
         let holder = inspection.held.as_ref().map(|held| held.holder.clone());
@@ -41,7 +42,8 @@ impl Occupancy {
     }
 }
 
-/// The last fencing token, unless it is that of an earlier holder.
+/// Returns the current holder's fencing token. `None` if the lock is free or its holder is not a
+/// client of tenure, since the last fencing token then belongs to an earlier holder.
 pub(super) fn fence_of_holder(inspection: &Inspection) -> Option<FencingToken> {
     let Holder::Tenure(_) = inspection.held.as_ref()?.holder else { return None };
     inspection.last_number
@@ -49,18 +51,21 @@ pub(super) fn fence_of_holder(inspection: &Inspection) -> Option<FencingToken> {
 
 const MAX_WAITERS: usize = 5;
 
-/// Two samples that are further apart say nothing about the time between them. An open page samples
-/// more often, and Prometheus usually does not.
+/// The longest time between two samples that the timeline shows without a gap. Samples that are
+/// further apart say nothing about the time between them. An open page samples more often, and
+/// Prometheus usually does not.
 pub(super) const MAX_SAMPLE_DISTANCE: Duration = Duration::from_secs(4);
 
-/// The same for samples of different holds, since the first may have ended at any time in between.
+/// The longest time between samples of different holds that the timeline shows without a gap. It is
+/// shorter, since the first hold may have ended at any time in between.
 const MAX_HAND_OVER_DISTANCE: Duration = Duration::from_millis(1_500);
 
 /// A time in which no sample showed a change. It lasts until the next span begins.
 #[derive(Debug)]
 pub(super) struct Span {
     pub(super) from: Instant,
-    /// `None` while the servers did not answer, or were not asked.
+    /// Who held the lock and who waited, or `None` while the servers did not answer, or were not
+    /// asked.
     pub(super) occupancy: Option<Occupancy>,
 }
 
@@ -94,7 +99,8 @@ impl Timeline {
         self.spans.iter()
     }
 
-    /// The gap that began with the last sample, if that is too long before this time.
+    /// Returns a span of unknown state that begins at the last sample, if that sample is too long
+    /// before `time`.
     pub(super) fn gap_before(&self, time: Instant) -> Option<Span> {
         self.gap_over(MAX_SAMPLE_DISTANCE, time)
     }
@@ -112,7 +118,8 @@ impl Timeline {
     }
 }
 
-/// How many spans each of so many locks keeps, so that the memory of all has a bound.
+/// Returns how many spans each timeline keeps when there are this many locks, so that their total
+/// memory is bounded.
 pub(super) fn capacity(locks: usize) -> usize {
     (SPANS_OF_ALL / locks.max(1)).min(SPANS_OF_ONE)
 }

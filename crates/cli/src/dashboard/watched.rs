@@ -29,14 +29,15 @@ pub(super) struct Sample {
 }
 
 impl Sample {
-    /// The sample of an entry that has just arrived.
+    /// Converts an entry of a listing, which has just arrived, into its key and its sample.
     pub(super) fn of(listed: ListedLock, asked: Instant) -> (LockKey, Self) {
         let judgement = Judgement::of_listed(&listed);
         let ListedLock { key, kind, inspection, .. } = listed;
         (key, Self { kind, inspection, judgement, asked, answered: Instant::now() })
     }
 
-    /// The sample that follows this one if a listing no longer has the lock.
+    /// Returns the sample of a free lock that follows this sample when a listing no longer includes
+    /// the lock.
     pub(super) fn vacated(&self, asked: Instant, answered: Instant) -> Self {
         let mut inspection = self.inspection.clone();
         inspection.held = None;
@@ -57,7 +58,9 @@ impl Sample {
         self.judgement.is_known()
     }
 
-    /// Keeps what a lock is used as while it has no holder, or its servers do not tell.
+    /// Carries the lock's kind over from the previous sample while the lock is unused. If the
+    /// servers tell neither the lock's state nor its job, the kind is kept too, and an earlier job
+    /// remains as an unknown one.
     fn inherit(&mut self, before: &Self) {
         if !self.is_in_use() {
             self.kind = before.kind;
@@ -154,7 +157,7 @@ impl Watched {
         if was_granted_between(&self.sample.inspection, &next.inspection) {
             return self.new_grants.saturating_add(1);
         }
-        // One slower hold must not make the mark flicker.
+        // A single longer hold must not make the "changing hands" mark flicker.
         if self.activity().is_changing_hands { self.new_grants } else { 0 }
     }
 
@@ -162,8 +165,9 @@ impl Watched {
         self.sample.judgement.activity
     }
 
-    /// The state for the page. `None` if it is only an accident of the moment: a lock that keeps
-    /// changing hands is neither unused, nor held long enough for a renewal.
+    /// Returns the state to show on the page, or `None` if the sampled state is momentary and
+    /// misleading: a lock that keeps changing hands is neither unused, nor held long enough for a
+    /// renewal.
     pub(super) fn lasting_state(&self) -> Option<LockState> {
         match self.state {
             LockState::Free | LockState::Undecided if self.activity().is_changing_hands => None,
@@ -195,8 +199,9 @@ impl Watched {
         now.saturating_duration_since(self.sample.answered)
     }
 
-    /// By how much the sample's holds and waits move forward, so that those of different locks can
-    /// be compared. At a lock that keeps changing hands, they have probably ended instead.
+    /// Returns the time to add to the sample's holds and waits to bring them up to `now`, so that
+    /// those of different locks can be compared. It is zero for a lock that keeps changing hands,
+    /// where they have probably ended instead.
     pub(super) fn advance(&self, now: Instant) -> Duration {
         if self.activity().is_changing_hands { Duration::ZERO } else { self.age(now) }
     }
@@ -205,7 +210,8 @@ impl Watched {
         Some(self.sample.inspection.held_for()? + self.advance(now))
     }
 
-    /// The hold, unless it is meant to be long.
+    /// Returns how long the lock has been held, unless the hold is meant to be long, as that of a
+    /// leader or a job is.
     pub(super) fn ordinary_hold(&self, now: Instant) -> Option<Duration> {
         if self.is_held_long_on_purpose() {
             return None;
@@ -213,7 +219,8 @@ impl Watched {
         self.held_for(now)
     }
 
-    /// The longest wait, unless it is expected to be long.
+    /// Returns the longest current wait, unless it is expected to be long, as behind a leader or a
+    /// job.
     pub(super) fn ordinary_wait(&self, now: Instant) -> Option<Duration> {
         if self.is_held_long_on_purpose() {
             return None;
@@ -221,7 +228,8 @@ impl Watched {
         self.longest_wait(now)
     }
 
-    /// Jobs that hang have a gauge of their own.
+    /// Whether a long hold is expected: for a leader, a running job or a minimum hold. Jobs that
+    /// hang have a gauge of their own.
     fn is_held_long_on_purpose(&self) -> bool {
         self.sample.inspection.has_leader
             || self.is_running()
@@ -233,7 +241,7 @@ impl Watched {
         self.job().is_some_and(|job| job.outcome == Outcome::Running)
     }
 
-    /// `None` if the lock is unknown, or is no election.
+    /// Whether the election has a leader. `None` if the lock is unknown, or is not an election.
     pub(super) fn has_leader(&self) -> Option<bool> {
         if !self.sample.is_known() {
             return None;
@@ -257,7 +265,8 @@ impl Watched {
         Some(left.saturating_sub(self.advance(now)))
     }
 
-    /// `None` if the lock is unknown, or on a quorum, which has no queue.
+    /// Returns the number of waiters. `None` if the lock is unknown, or on a quorum, which has no
+    /// queue.
     pub(super) const fn waiting(&self) -> Option<u64> {
         self.sample.inspection.waiting
     }
@@ -287,13 +296,15 @@ impl Watched {
     }
 }
 
-/// So many successive samples with a new grant mark a lock. A single hand-over does not.
+/// How many successive samples must find a new grant for a lock to count as changing hands. A
+/// single hand-over is not enough.
 const CHANGING_HANDS: u8 = 2;
 
-/// A lock whose last grant is older is not changing hands.
+/// The greatest age of the last grant at which a lock can count as changing hands.
 pub(super) const RECENT: Duration = Duration::from_secs(1);
 
-/// Two samples that are further apart say nothing about renewals between them.
+/// The longest time between two samples across which renewals are tracked. Samples that are further
+/// apart say nothing about renewals between them.
 const MAX_GAP: Duration = Duration::from_secs(150);
 
 /// How long a free lock stays in the table. Its next holder shows without a scan in that time.

@@ -14,7 +14,7 @@ pub(crate) struct Activity {
 }
 
 impl Activity {
-    /// What one sample shows.
+    /// Returns the activity that a single sample shows. That cannot reveal a lock changing hands.
     pub(crate) fn of_listed(listed: &ListedLock) -> Self {
         let overloaded = listed.inspection.waiting.map(|_| listed.is_overloaded);
         Self { overloaded, is_changing_hands: false }
@@ -25,7 +25,8 @@ impl Activity {
     }
 }
 
-/// `status` and `list` read a lock again after this time, if its last grant is younger.
+/// The delay after which `status` and `list` read a lock again, to see whether it is changing
+/// hands. They do so only if its last grant is more recent than this.
 pub(crate) const SECOND_LOOK: Duration = Duration::from_millis(100);
 
 /// Whether the last grant of the lock is younger than this time.

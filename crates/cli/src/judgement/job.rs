@@ -10,13 +10,13 @@ use super::schedule::JobSchedule;
 #[derive(Clone, Debug)]
 pub(crate) struct Job {
     pub(crate) outcome: Outcome,
-    /// `None` only if the outcome is unknown.
+    /// The record of the last run. It is `None` only if the outcome is unknown.
     pub(crate) last_run: Option<PastRun>,
     pub(crate) schedule: JobSchedule,
 }
 
 impl Job {
-    /// One whose records cannot be read.
+    /// A job whose records cannot be read.
     pub(crate) const UNKNOWN: Self =
         Self { outcome: Outcome::Unknown, last_run: None, schedule: JobSchedule::None };
 
@@ -102,8 +102,9 @@ fn holds(run: &PastRun, lock: &Inspection) -> bool {
     }
 }
 
-/// Schedulers are late, and many call only once a minute.
+/// The least time since its last run after which a job can be overdue. Schedulers are late, and
+/// many call only once a minute.
 const MIN_GAP: Duration = Duration::from_secs(5 * 60);
 
-/// Longer than the time between the reads of a lock and of its job's record.
+/// An upper bound on the time between reading a lock and reading its job's record.
 const BETWEEN_READS: Duration = Duration::from_secs(2);

@@ -1,4 +1,4 @@
-//! The one judgement of a lock and of its job.
+//! Interprets what the servers say about a lock and its job, once for all views.
 //!
 //! `status`, `list`, their JSON, the dashboard and its metrics only render a [`Judgement`], so they
 //! cannot disagree. What the servers do not prove is unknown, never free or zero.
@@ -30,9 +30,9 @@ pub(crate) struct Judgement {
 pub(crate) enum Holding {
     Held,
     Free,
-    /// It is not held, but cannot be acquired, for this reason.
+    /// The lock is not held, but cannot be acquired, for this reason.
     Blocked(String),
-    /// Too few servers know, for this reason.
+    /// Too few servers know whether the lock is held, for this reason.
     Unknown(String),
 }
 
@@ -86,7 +86,8 @@ impl Judgement {
         !matches!(self.holding, Holding::Unknown(_))
     }
 
-    /// Whether anything but its last grant is to be said about the lock.
+    /// Whether the lock is worth listing: it is held, has waiters or a job, is changing hands, or
+    /// is unknown.
     pub(crate) fn is_in_use(&self, lock: &Inspection) -> bool {
         lock.held.is_some()
             || !lock.waiters.is_empty()

@@ -6,14 +6,15 @@ use std::time::Duration;
 #[derive(Clone, Debug)]
 #[cfg_attr(not(feature = "cron"), expect(dead_code, reason = "no schedule can be read"))]
 pub(crate) enum JobSchedule {
-    /// The last run had none.
+    /// The last run had no schedule.
     None,
-    /// It cannot be read, for this reason.
+    /// The schedule cannot be read, for this reason.
     Unknown(String),
     Known(ScheduledRuns),
 }
 
-/// The times follow RFC 3339, in the schedule's zone.
+/// A job's schedule, with its next and its missed run. The times follow RFC 3339, in the schedule's
+/// zone.
 #[derive(Clone, Debug)]
 pub(crate) struct ScheduledRuns {
     pub(crate) expression: String,

@@ -28,7 +28,8 @@ pub(super) const HEADINGS: [&str; 10] = [
     "ACTIVITY",
 ];
 
-/// Stands for a holder of another library. A listing does not have its value.
+/// The text shown for a holder that uses another library. A listing does not include such a lock's
+/// value.
 const FOREIGN: &str = "another library";
 
 /// The cells for the lock with this name. A dash stands for what is unknown or does not apply.
@@ -92,7 +93,8 @@ fn holder(holding: &Holding, inspection: &Inspection) -> Option<String> {
     })
 }
 
-/// Under overload, most callers wait in their clients.
+/// Formats the number of waiters. A `+` marks an overloaded lock, most of whose callers wait in
+/// their clients.
 fn waiters(count: u64, activity: Activity) -> String {
     if activity.is_overloaded() { format!("{count}+") } else { count.to_string() }
 }

@@ -21,13 +21,13 @@ pub(super) struct ProgressLine {
 }
 
 impl ProgressLine {
-    /// Shows nothing unless standard error is a terminal.
+    /// Starts showing the progress, if standard error is a terminal.
     pub(super) fn start(progress: ListProgress) -> Self {
         let screen = Arc::default();
         if io::stderr().is_terminal() {
             let screen = Arc::downgrade(&screen);
             let thread = thread::Builder::new().name("tenure-progress".into());
-            // The list does not depend on it.
+            // Ignore a failure to start the thread, since the list does not depend on it.
             _ = thread.spawn(move || keep_up_to_date(&screen, &progress));
         }
         let output = fstat(io::stdout()).map(|stat| FileType::from_raw_mode(stat.st_mode));
@@ -59,7 +59,7 @@ impl Drop for ProgressLine {
 /// The line of the terminal that has the cursor.
 #[derive(Debug, Default)]
 struct Screen {
-    /// The length of the text on it.
+    /// The length of the text on the line.
     width: usize,
     is_closed: bool,
 }

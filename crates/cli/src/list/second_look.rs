@@ -6,14 +6,15 @@ use tenure::{ListOptions, ListedLock, blocking::Client};
 
 use crate::judgement::{Judgement, SECOND_LOOK, was_granted_between, was_granted_within};
 
-/// The locks that wait for the end of the listing.
+/// The recently granted locks, which are read again after the listing has ended.
 #[derive(Debug, Default)]
 pub(super) struct SecondLook {
     locks: Vec<ListedLock>,
 }
 
 impl SecondLook {
-    /// Keeps a lock that needs a second look, and returns any other.
+    /// Keeps a lock that was just granted, to read it again later, unless `MAX_LOCKS` are kept
+    /// already. Returns any other lock to the caller.
     pub(super) fn defer(&mut self, lock: ListedLock) -> Option<ListedLock> {
         if self.locks.len() == MAX_LOCKS || !was_granted_within(&lock.inspection, SECOND_LOOK) {
             return Some(lock);
@@ -22,7 +23,8 @@ impl SecondLook {
         None
     }
 
-    /// Judges the locks. One that cannot be read again keeps what its first sample has shown.
+    /// Reads the deferred locks again after a pause, and judges them. A lock that cannot be read
+    /// again is judged by its first sample.
     pub(super) fn finish(self, client: &Client) -> Vec<(ListedLock, Judgement)> {
         if self.locks.is_empty() {
             return Vec::new();
@@ -43,5 +45,5 @@ impl SecondLook {
     }
 }
 
-/// Bounds the memory.
+/// The most locks that are deferred, to bound the memory.
 const MAX_LOCKS: usize = 10_000;

@@ -5,12 +5,13 @@ use unicode_width::UnicodeWidthStr as _;
 /// Collects rows, and hands them out in sorted parts. Most tables have only one part.
 #[derive(Debug)]
 pub(super) struct Table<const COLUMNS: usize> {
-    /// `None` once they are handed out.
+    /// The column headings, or `None` once they have been output.
     headings: Option<[String; COLUMNS]>,
     rows: Vec<[String; COLUMNS]>,
     /// The memory that `rows` takes.
     bytes: usize,
-    /// They never shrink, so that later parts are aligned with earlier ones where possible.
+    /// The widths of the columns. They never shrink, so that later parts are aligned with earlier
+    /// ones where possible.
     widths: [usize; COLUMNS],
 }
 
@@ -63,10 +64,12 @@ fn line(row: &[String], widths: &[usize]) -> String {
 /// The spaces between columns.
 const GAP: usize = 2;
 
-/// Enough for a short prefix and a UUID. A wider cell is not cut, and shifts the rest of its row.
+/// The greatest width of a column, enough for a short prefix and a UUID. A wider cell is not cut,
+/// and shifts the rest of its row.
 const MAX_WIDTH: usize = 60;
 
-/// More than 10 000 usual rows.
+/// The memory of collected rows at which a part is output. It is enough for more than 10 000 usual
+/// rows.
 const PART_BYTES: usize = 4 << 20;
 
 #[cfg(test)]

@@ -15,7 +15,7 @@ use crate::{
 
 /// Sets the variables that name the locks and their servers. They stay true after a loss.
 pub(super) fn name_locks(command: &mut Command, wanted: &RunArgs, grants: &[Grant]) {
-    // Those of an outer run would seem to belong to this one.
+    // Remove the variables of an outer run's further keys, which would seem to belong to this run.
     for index in 1..outer::key_count() {
         for name in ["KEY", "FENCE", "SLOT", "TOKEN"] {
             command.env_remove(variable(name, index));

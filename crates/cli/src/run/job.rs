@@ -15,8 +15,8 @@ use crate::{
     waiting::{self, WaitReporting},
 };
 
-/// Begins the job of a period, unless it is done, is running elsewhere, or has failed. The call
-/// belongs to the period of `delay` ago.
+/// Begins the job's run for its period, unless the job is done, is running elsewhere, or has
+/// failed. The call belongs to the period that was current `delay` ago.
 ///
 /// # Errors
 ///
@@ -34,7 +34,7 @@ pub(super) fn begin(
     let beginning = lock.once_within(&period, job.wait);
     let called = SystemTime::now() - delay;
     let found = waiting::until_signal(beginning, client, lock, events, reporting)?;
-    // Even with `--quiet`, which most crontabs have: this may be the only sign of a lost run.
+    // Warn even with `--quiet`, which most crontabs have: this may be the only sign of a lost run.
     if let Some(warning) = off_schedule(job, &found, called) {
         let state = match found {
             Once::Done(_) => "is done for this period",
@@ -45,7 +45,7 @@ pub(super) fn begin(
     }
     match found {
         Once::Due(run) => {
-            // Even with `--quiet`, since other hosts may still have the previous one.
+            // Warn even with `--quiet`, since other hosts may still have the previous schedule.
             if let Some(previous) = run.previous_calendar() {
                 print_message(&format!(
                     "the schedule of the job {key} has changed, since its last run was by \
@@ -116,7 +116,8 @@ fn off_schedule(job: &JobArgs, found: &Once, called: SystemTime) -> Option<Strin
     let latest = match found {
         Once::Due(_) => None,
         Once::Done(run) | Once::Failed(run) => run.off_schedule,
-        // This answer has no time of the server. The scheduler follows the host's clock anyway.
+        // This reply contains no server time, so use the host's clock, which the scheduler follows
+        // anyway.
         Once::Running(_) => job.period.off_schedule(called),
     }?;
     let next = calendar.format(calendar.next(latest)?);
@@ -146,9 +147,9 @@ const fn off_schedule(_job: &JobArgs, _found: &Once, _called: SystemTime) -> Opt
 /// What to say about a call that takes a scheduled time early, but may be late for the one before.
 #[cfg(feature = "cron")]
 fn may_be_late(job: &JobArgs, run: &PeriodRun) -> Option<String> {
-    /// Clocks may differ by this much without a warning.
+    /// The difference between clocks that is tolerated without a warning.
     const SKEW: Duration = Duration::from_secs(5);
-    /// Schedulers are seldom later than this.
+    /// The longest delay that is considered plausible. Schedulers are seldom later than this.
     const MAX_DELAY: Duration = Duration::from_secs(5 * 60);
 
     let PeriodKind::Cron(calendar) = &job.kind else { return None };
@@ -176,7 +177,7 @@ fn may_be_early(job: &JobArgs, run: &PastRun) -> bool {
     left <= length / 16 && run.began_ago.is_some_and(|ago| ago > length / 2)
 }
 
-/// The period of a run, as its command is told.
+/// Returns the value of `TENURE_PERIOD` for a run: its scheduled time, or the period's name.
 pub(super) fn period_of(job: &JobArgs, run: &PeriodRun) -> Option<String> {
     match &job.kind {
         #[cfg(feature = "cron")]

@@ -50,7 +50,7 @@ use crate::{
 ///
 /// # Errors
 ///
-/// A [`Failure`] if the tool must report something other than the command's exit code.
+/// A [`Failure`] if tenure must report something other than the command's exit code.
 pub(crate) fn run(wanted: &RunArgs) -> Result<u8, Failure> {
     let report = wanted.report.as_ref().map(report::open).transpose()?;
     let mut record = RunRecord::new();
@@ -76,7 +76,8 @@ pub(crate) fn run(wanted: &RunArgs) -> Result<u8, Failure> {
         if code == 0 {
             result = Err(failure);
         } else {
-            // The next error must not hide this one.
+            // Print the report's error here, since the result already carries another failure or
+            // exit code.
             failure.print();
         }
     }
@@ -90,15 +91,17 @@ pub(crate) fn run(wanted: &RunArgs) -> Result<u8, Failure> {
 /// Connects, and runs the command once or, for a candidate, until it ends by itself.
 fn under_lock(wanted: &RunArgs, record: &mut RunRecord) -> Result<u8, Failure> {
     if wanted.period.is_some() || wanted.candidate.is_some() {
-        // It would use up the run of a job that another host can run, or be found out only when the
-        // leader fails.
+        // Check the program first. One that cannot start would use up the run of a job that another
+        // host can run, or be found out only when the leader fails.
         program::check(&wanted.program).map_err(|error| not_started(wanted, &error))?;
     }
     let (client, locks) = connect(wanted)?;
-    // Only now, since a signal must end the tool while it waits for a password from a pipe.
+    // Handle signals only from here on, since a signal must still end tenure while it waits for a
+    // password from a pipe.
     let mut events = Events::watch().map_err(failure::cannot_watch)?;
     if wanted.candidate.is_some() {
-        // A reload goes to every host, and must leave a successor for the leader.
+        // A reload signal goes to every host. It must not end the waiting candidates, or the leader
+        // would have no successor.
         events.survive_reloads(Terminal::of_this_process().is_some());
     }
     let warn = || {
@@ -110,7 +113,8 @@ fn under_lock(wanted: &RunArgs, record: &mut RunRecord) -> Result<u8, Failure> {
     }
     let delay = pause(wanted.jitter, &mut events)?;
     let mut held = acquire(wanted, &client, &locks, delay, &mut events, record)?;
-    // Only on the host that runs the command, since cron sends mail for any output.
+    // With `--quiet`, warn only on the host that runs the command, since cron sends mail for any
+    // output.
     if wanted.quiet {
         warn();
     }
@@ -240,7 +244,7 @@ fn connect(wanted: &RunArgs) -> Result<(Client, Vec<Lock>), Failure> {
 
 /// The settings of a lease under which the command can run.
 fn lease_options(wanted: &RunArgs, timing: Timing) -> LockOptions {
-    // With less, the command would be ended at once.
+    // With less validity than this, the command would be ended at once.
     wanted.acquire.lock_options().ttl(timing.ttl).min_validity(timing.kill_after + RESERVE)
 }
 
@@ -322,7 +326,7 @@ fn supervise(
     events: &mut Events,
     record: &mut RunRecord,
 ) -> Result<Ended, Failure> {
-    // By default these would stop the tool, and so the renewals, but not the command.
+    // By default these signals would stop tenure, and so the renewals, but not the command.
     for signal in [SIGTSTP, SIGTTIN, SIGTTOU, SIGCONT] {
         events.watch_also(signal).map_err(failure::cannot_watch)?;
     }
@@ -340,7 +344,7 @@ fn supervise(
     command.args(&wanted.args);
     environment::name_locks(&mut command, wanted, grants);
     environment::pass_leases(&mut command, &leases, timing.ttl, &deadline);
-    // A thread writes the tool's messages, which must precede the command's output.
+    // Flush tenure's messages, which a thread writes, so that they precede the command's output.
     flush();
     let child = Child::start(command, terminal).map_err(|error| not_started(wanted, &error))?;
     let grace = timing.kill_after;

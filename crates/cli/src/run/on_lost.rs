@@ -34,7 +34,8 @@ pub(super) fn run(wanted: &RunArgs, grants: &[Grant], reason: &LossReason, event
     let end = loop {
         match child.try_wait() {
             ChildState::Ended(end) => break end,
-            // It wants the terminal, which another job has. The shell continues the tool with it.
+            // The command wants the terminal, which another shell job has. It stays stopped until
+            // the shell gives tenure the terminal, and continues tenure.
             ChildState::Stopped(SIGTTIN | SIGTTOU) if !hand_over() => {}
             ChildState::Stopped(_) => child.signal(SIGCONT),
             ChildState::Running => {}

@@ -14,10 +14,11 @@ use crate::{
     system::Moment,
 };
 
-/// Resumes the outer hold of this lock; `None` if the server confirms none.
+/// Resumes the outer run's lease on this lock. Returns `None` if the server confirms no such lease.
 ///
-/// This process renews it too. So it ends its command after a loss even if the outer one is gone,
-/// or is a script that supervises nothing. The guard must be detached: the hold is not its own.
+/// This process renews the lease too. So it ends its command after a loss even if the outer process
+/// is gone, or is a script that supervises nothing. The caller must detach the guard, since the
+/// lease belongs to the outer run.
 ///
 /// # Errors
 ///
@@ -35,9 +36,10 @@ pub(super) fn resume(
         return Ok(None);
     }
     let key = wanted.prefix.shown(&wanted.key);
-    // The outer hold keeps its own minimum and maximum.
+    // Set no minimum or maximum hold, since the outer hold keeps its own.
     let options = super::lease_options(wanted, timing(wanted, own_key));
-    // An outer run repairs its own keys. Here, a repair could restore one that it is releasing.
+    // On a quorum, an outer run repairs its own keys. A repair from here could restore a key that
+    // the outer run is releasing.
     let lock = lock.with_options(options.repair(outer::ttl(own_key).is_none()));
     // A signal must not drop the future, since that may release the lease.
     let guard = match events.block_on(lock.resume(token)) {
@@ -63,15 +65,16 @@ pub(super) fn resume(
     }
 }
 
-/// The times for a command under the outer hold of this key.
+/// Returns the TTL and the grace period for a command under the outer hold of this key.
 pub(super) fn timing(wanted: &RunArgs, key: &LockKey) -> Timing {
     outer::ttl(key).map_or_else(|| wanted.timing(), |ttl| wanted.timing_under(ttl))
 }
 
-/// Asks again and again whether the outer hold still exists.
+/// Polls whether the outer run's hold still exists, by extending it at short intervals.
 ///
-/// Its owner may release it at any moment. No server reports that for a share, and a quorum, a
-/// proxy and a store never do. So the command would work beside the next holder until a renewal.
+/// The outer run may release the lock at any moment. No server reports that for a share, and a
+/// quorum, a proxy and a store never do. Without polling, the command would work beside the next
+/// holder until a renewal.
 pub(super) struct OuterWatch<'a> {
     guard: &'a LockGuard,
     ttl: Duration,
@@ -103,10 +106,12 @@ impl<'a> OuterWatch<'a> {
     }
 }
 
-/// As long as the library takes to begin watching the key of an exclusive lock.
+/// The time between two polls of the outer hold. The library takes as long to begin watching the
+/// key of an exclusive lock.
 const WATCH_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Whether the holder of one share may do all that the holder of another may, or of the whole lock.
+/// Whether the `held` share permits all that the `wanted` one does. `None` wants the whole lock,
+/// which no share covers.
 fn covers(held: Share, wanted: Option<Share>) -> bool {
     wanted
         .is_some_and(|wanted| wanted.permits() <= held.permits() && wanted.limit() >= held.limit())

@@ -55,7 +55,7 @@ fn writable(path: &Path) -> io::Result<File> {
 #[derive(Debug)]
 pub(super) struct ReportFile {
     file: File,
-    /// Whether the tool has opened the file by name. Its old content is then replaced.
+    /// Whether tenure has opened the file by name. Its old content is then replaced.
     is_own: bool,
 }
 
@@ -96,7 +96,7 @@ pub(super) struct RunRecord {
     waited: Duration,
     acquired_at: Option<Instant>,
     held: Option<Duration>,
-    /// One for each key, once they are acquired.
+    /// The grant of each key, once the locks are acquired.
     grants: Vec<Grant>,
     end: Option<CommandEnd>,
     lost: Option<LossReason>,
@@ -139,7 +139,7 @@ impl RunRecord {
         }
         self.holder.clone_from(&failure.holder);
         self.outcome = match (failure.code, &failure.message) {
-            // First, since `-E` may name any code.
+            // Check for a skip before the exit code, since `-E` may name any code.
             _ if failure.skipped == Some(Skipped::Failed) => "failed",
             _ if matches!(failure.skipped, Some(Skipped::Busy | Skipped::NotDue)) => "busy",
             (0, _) => "done",
@@ -174,7 +174,7 @@ impl RunRecord {
         self.held.or_else(so_far).unwrap_or_default()
     }
 
-    /// The report.
+    /// Returns the report as a line of JSON.
     pub(super) fn line(&self, wanted: &RunArgs, code: u8) -> String {
         let (status, signal) = match self.end {
             Some(CommandEnd::Status(status)) => (Some(u64::from(status)), None),

@@ -60,10 +60,11 @@ impl Schedule {
         }
     }
 
-    /// When to kill the command after a SIGTERM from outer tools; `None` without one.
+    /// Returns when to kill the command after a SIGTERM from an enclosing `tenure run`, or `None`
+    /// if none has published a deadline.
     ///
-    /// Each tool kills its descendants early enough to release its own lock before the next outer
-    /// tool kills it.
+    /// Each `tenure run` kills its descendants early enough to release its own lock before the next
+    /// outer one kills it.
     pub(super) fn before_outer(deadlines: &[(u32, Moment)], now: Moment) -> Option<Moment> {
         let kill_at = |(levels, outer): &(u32, Moment)| {
             let left =
@@ -74,7 +75,8 @@ impl Schedule {
     }
 }
 
-/// A release that takes longer is not confirmed.
+/// The most time that each level of nesting reserves for releasing its lock. A release that takes
+/// longer is not confirmed.
 const MAX_RELEASE: Duration = Duration::from_secs(2);
 
 #[cfg(test)]

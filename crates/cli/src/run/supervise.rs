@@ -26,7 +26,7 @@ pub(super) struct Supervisor<'a> {
     child: Child,
     leases: &'a [Lease],
     terminal: Option<&'a Terminal>,
-    /// Tells inner tools when they will be killed.
+    /// Tells nested `tenure run`s when they will be killed.
     deadline: &'a Deadline,
     schedule: Schedule,
     /// Whether to wait for all descendants, however the command ends.
@@ -36,18 +36,18 @@ pub(super) struct Supervisor<'a> {
     leftovers: Leftovers,
     /// Set once the command has received SIGTERM.
     ending: Option<Ending>,
-    /// When SIGTERM is due, or was last forwarded.
+    /// When a received SIGTERM is due to be forwarded, or was last forwarded.
     term: Option<Moment>,
     /// Whether a SIGTERM still has to be forwarded.
     term_is_due: bool,
-    /// Whether the tool has continued the command after their common stop, and knows of no stop
+    /// Whether tenure has continued the command after both were stopped, and knows of no stop
     /// since.
     was_continued: bool,
 }
 
 /// The state of a command that has received SIGTERM.
 struct Ending {
-    /// `None` if an outer tool ends this one.
+    /// The lost lease, or `None` if an enclosing `tenure run` is ending this one.
     lost: Option<LostLease>,
     kill_at: Moment,
     /// Whether a message has listed the processes that cannot be killed.
@@ -102,8 +102,9 @@ impl<'a> Supervisor<'a> {
         }
     }
 
-    /// Waits until the command has ended, and what the lock is kept for. Ends all of that if a
-    /// lease is lost. `outer` watches the hold of an outer run, if the command runs under one.
+    /// Waits until the command has ended, and the leftover processes for which the lock is kept.
+    /// Ends them all if a lease is lost. `outer` watches the hold of an outer run, if the command
+    /// runs under one.
     pub(super) fn until_ended(
         mut self,
         events: &mut Events,
@@ -116,7 +117,7 @@ impl<'a> Supervisor<'a> {
                     if !self.supervise_leftovers(end) {
                         break end;
                     }
-                    // Otherwise nobody would get Ctrl-C.
+                    // Take the terminal back from the empty group, or nobody would get Ctrl-C.
                     if let Some(terminal) = self.terminal
                         && !self.child.has_group()
                     {
@@ -133,7 +134,8 @@ impl<'a> Supervisor<'a> {
             let until = self.forward_when_due().map_or(until, |due| due.min(until));
             let until = self.offer_terminal().map_or(until, |next| next.min(until));
             let until = outer.as_mut().map_or(until, |outer| outer.poll(events).min(until));
-            // The end of a process that the tool has not adopted causes no signal.
+            // Poll while waiting for descendants of the command, since the end of a process that
+            // tenure has not adopted causes no signal.
             let polls = self.waits_for_all || self.child.has_ended();
             let until = if polls { until.min(Moment::now() + OTHERS_INTERVAL) } else { until };
             match events.next(Some(until)) {
@@ -155,8 +157,8 @@ impl<'a> Supervisor<'a> {
         Ended { end, lost: self.ending.and_then(|ending| ending.lost), got_ctrl_c }
     }
 
-    /// Applies the rules of stopping to the processes that the command has left. Returns whether
-    /// the lock is still kept for them.
+    /// Carries out what `Leftovers` decides for the processes that the command has left behind.
+    /// Returns whether the lock is still kept for them.
     fn supervise_leftovers(&mut self, end: CommandEnd) -> bool {
         if self.ending.is_some() {
             return false;
@@ -168,7 +170,8 @@ impl<'a> Supervisor<'a> {
             // systemd has signalled the whole unit, and a second SIGTERM could cut the draining short.
             self.term_is_due = false;
         }
-        // The next check ends them, and none that is stopped may be continued before.
+        // After a loss, the next check ends the leftover processes. A stopped one must not be
+        // continued before that.
         if !self.are_leases_valid() {
             return self.child.has_group() || !self.child.remaining().workers.is_empty();
         }
@@ -211,7 +214,8 @@ impl<'a> Supervisor<'a> {
         let validities = self.leases.iter().map(|lease| (lease, lease.key_valid_for()));
         let Some((shortest, left)) = validities.min_by_key(|(_, left)| *left) else { return now };
         for (lease, lost) in self.leases.iter().zip(losses) {
-            // After a stop of this process, this check may come before the engine's.
+            // Also ask the lease directly: after this process was stopped, this check may come
+            // before the engine's.
             let is_lost = || lease.ensure_held().err().map(|loss| loss.reason);
             if let Some(reason) = events.poll(lost.as_mut()).or_else(is_lost) {
                 let kill_at = self.schedule.after_loss(&reason, now);
@@ -224,10 +228,10 @@ impl<'a> Supervisor<'a> {
         }
     }
 
-    /// Sends SIGTERM to the command and its descendants, and tells inner tools the time of the
-    /// kill.
+    /// Sends SIGTERM to the command and its descendants, and tells nested `tenure run`s the time of
+    /// the kill.
     fn end(&mut self, lease: &Lease, reason: LossReason, kill_at: Moment) -> Moment {
-        // Before the signal, after which inner tools read it.
+        // Publish the deadline first, since nested runs read it when the signal arrives.
         self.deadline.publish(kill_at);
         self.child.signal_all(SIGTERM);
         let lost = Some(LostLease { lease: lease.clone(), reason });
@@ -270,7 +274,7 @@ impl<'a> Supervisor<'a> {
                 }
                 return;
             }
-            // The end of a process that the tool has not adopted causes no signal, so check
+            // The end of a process that tenure has not adopted causes no signal, so check
             // regularly.
             let until = self.kill_when_due(now).min(now + OTHERS_INTERVAL);
             _ = events.next(Some(until));
@@ -278,19 +282,20 @@ impl<'a> Supervisor<'a> {
         }
     }
 
-    /// Forwards a signal that the tool has received.
+    /// Forwards a signal that tenure has received.
     fn forward(&mut self, signal: i32) {
         let now = Moment::now();
         if signal == SIGTERM {
             if self.ending.is_none()
                 && let Some(kill_at) = Schedule::before_outer(&Deadline::of_outer(), now)
             {
-                // The outer tool has sent SIGTERM to all its descendants, including this command.
+                // The enclosing `tenure run` has sent SIGTERM to all its descendants, including
+                // this command.
                 self.deadline.publish(kill_at);
                 self.ending = Some(Ending { lost: None, kill_at, survivors_were_named: false });
                 return;
             }
-            // If a signal is sent to a whole control group, nested tools get it too, and each
+            // If a signal is sent to a whole control group, nested runs get it too, and each
             // forwards it. The command must get it only once.
             if self.term.is_some_and(|term| now < term + SAME_TERM) {
                 return;
@@ -300,7 +305,8 @@ impl<'a> Supervisor<'a> {
             return;
         }
         if signal == SIGINT && self.terminal.is_some_and(Terminal::take_ctrl_c) {
-            // The terminal would have sent it to the whole group, had that been its owner.
+            // Signal the command's whole group, as the terminal would have done had that group
+            // owned it.
             let witnessed = self.child.ctrl_c_count();
             if self.waits_for_all || self.leftovers.record_ctrl_c(witnessed, self.child.has_ended())
             {
@@ -319,7 +325,7 @@ impl<'a> Supervisor<'a> {
         }
     }
 
-    /// Signals only the processes that the tool waits for.
+    /// Forwards a signal to process groups, but only to the processes that tenure waits for.
     fn pass_on_to_groups(&mut self, signal: i32) {
         if self.waits_for_all {
             return self.child.forward(signal);
@@ -355,7 +361,8 @@ impl<'a> Supervisor<'a> {
         None
     }
 
-    /// The terminal, if the tool may stop with its job. After a loss it must end the command first.
+    /// Returns the terminal if tenure may be suspended with its shell job. After a loss it must end
+    /// the command first.
     fn job_control(&self) -> Option<&'a Terminal> {
         let is_held = self.ending.is_none() && self.are_leases_valid();
         self.terminal.filter(|terminal| is_held && terminal.has_job_control())
@@ -371,7 +378,7 @@ impl<'a> Supervisor<'a> {
         halves.fold(wait, Duration::min)
     }
 
-    /// Handles a signal that would stop the tool: Ctrl-Z while its group owns the terminal, or
+    /// Handles a signal that would stop tenure: Ctrl-Z while its group owns the terminal, or
     /// another process of that group wants the terminal.
     fn told_to_stop(&mut self, signal: i32) {
         self.was_continued = false;
@@ -410,15 +417,16 @@ impl<'a> Supervisor<'a> {
         // Without a terminal, the process that stopped the command will also continue it.
         let Some(terminal) = self.job_control() else { return };
         self.suspend(terminal, Recipients::Job, signal);
-        // A command that wants the terminal continues after SIGCONT. If the kernel refuses to stop
-        // the tool, continuing the command at once would stop it again, in an endless loop.
+        // A command that wants the terminal is continued when tenure gets SIGCONT. If the kernel
+        // refuses to stop tenure, continuing the command at once would stop it again, in an endless
+        // loop.
         if !wants_terminal {
             self.continue_command();
             self.was_continued = true;
         }
     }
 
-    /// Stops the tool until the shell continues it. Nothing is renewed in the meantime, so the tool
+    /// Stops tenure until the shell continues it. Nothing is renewed in the meantime, so tenure
     /// stops only if it could stop all its descendants.
     fn suspend(&self, terminal: &Terminal, recipients: Recipients, signal: i32) {
         let frozen = self.child.freeze(self.within_leases(STOPPING));
@@ -440,16 +448,16 @@ impl<'a> Supervisor<'a> {
         if let Some(terminal) = self.terminal {
             terminal.resume(&self.child);
         }
-        // The SIGCONT that ended the tool's own stop arrives here, too. To send it again would undo
-        // a Ctrl-Z that was typed in the meantime.
+        // The SIGCONT that ended tenure's own stop arrives here, too. To send it again would undo a
+        // Ctrl-Z that was typed in the meantime.
         if !self.was_continued {
             self.child.signal(SIGCONT);
         }
     }
 }
 
-/// Whether the tool is the main process of a systemd unit. By default systemd signals all processes
-/// of a unit, including the command, so the tool waits before it forwards the signal.
+/// Whether tenure is the main process of a systemd unit. By default systemd signals all processes
+/// of a unit, including the command, so tenure waits before it forwards the signal.
 fn is_main_process_of_service() -> bool {
     let main = std::env::var("SYSTEMD_EXEC_PID").ok().and_then(|pid| pid.parse().ok());
     main == Some(std::process::id())

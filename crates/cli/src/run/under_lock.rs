@@ -12,7 +12,7 @@ pub(super) enum HeldLock {
     Run(LockGuard),
     /// For a run with `--also`.
     Several(LockSetGuard),
-    /// By an outer run, which will release it.
+    /// Held by an outer run, which will release it.
     Outer(LockGuard),
     /// For the run of a periodic job.
     Period(Box<PeriodRun>),
@@ -22,7 +22,7 @@ pub(super) enum HeldLock {
 #[derive(Clone, Debug)]
 pub(super) struct Grant {
     pub(super) fencing_token: FencingToken,
-    /// Empty unless a share was wanted, or is held.
+    /// The slots of the permits. Empty unless a share was wanted, or is held.
     pub(super) slots: Vec<u32>,
     /// The scheduled time or the name of the period, for a job.
     pub(super) period: Option<String>,
@@ -54,8 +54,8 @@ impl HeldLock {
         let Self::Outer(guard) = self else { return self.leases(wanted).iter().map(own).collect() };
         let mut grant = own(&guard.lease());
         match (guard.token().share(), wanted.acquire.share) {
-            // A resumed share gets a larger fencing token, whose use would fence off the outer
-            // command.
+            // Pass on the outer run's fencing token. A resumed share gets a larger one, whose use
+            // would fence off the outer command.
             (Some(_), _) => {
                 grant.fencing_token =
                     outer::fencing_token(guard.key()).unwrap_or(grant.fencing_token);
@@ -70,7 +70,7 @@ impl HeldLock {
     /// Releases what is left after a loss, without waiting for it.
     pub(super) fn give_up(self) {
         match self {
-            // The outer run may still have renewed it in time.
+            // Only detach the lease, since the outer run may still have renewed it in time.
             Self::Outer(guard) => drop(guard.detach()),
             own => drop(own),
         }
@@ -91,7 +91,8 @@ impl HeldLock {
         for guard in guards {
             let is_its = |lock: &&Lock| lock.key().is_ok_and(|key| key == guard.key());
             if let Some(lock) = locks.iter().find(is_its) {
-                // By its token, since a minimum hold is for commands that have run.
+                // Release by lock token to bypass the minimum hold, which is only for commands that
+                // have run.
                 lock.release(&guard.detach()).await?;
             }
         }

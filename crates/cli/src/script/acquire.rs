@@ -25,7 +25,8 @@ use crate::{
 /// A [`Failure`] if the lock was not acquired, or the token cannot be printed.
 pub(crate) fn acquire(wanted: &AcquireArgs) -> Result<u8, Failure> {
     let (client, lock) = lock(&wanted.lock, wanted.acquire.share)?;
-    // Only now, since a signal must end the tool while it waits for a password from a pipe.
+    // Handle signals only from here on, since a signal must still end tenure while it waits for a
+    // password from a pipe.
     let mut events = Events::watch().map_err(cannot_watch)?;
     let settings = &wanted.acquire;
     let lock = lock.with_options(settings.lock_options().renewal(Renewal::Manual));
@@ -89,6 +90,6 @@ pub(super) fn hand_out(
     Ok(0)
 }
 
-/// Enough for every reader, even on a busy machine. A shorter lease expires in the meantime, which
-/// does no harm.
+/// The least time allowed for printing the lock token. It is enough for every reader, even on a
+/// busy machine. A shorter lease expires in the meantime, which does no harm.
 const MIN_PRINTING: Duration = Duration::from_secs(1);

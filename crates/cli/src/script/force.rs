@@ -46,7 +46,8 @@ pub(super) fn release(args: &LockArgs, force: ForceArgs) -> Result<u8, Failure> 
     let lock = blocking_lock(args)?.with_options(options);
     let key = &args.shown;
     confirm(&lock, key, "release", force)?;
-    // The reply to the release does not say who was in a group of shares.
+    // Inspect the lock first, since the reply to the release does not say who was in a group of
+    // shares.
     let before = lock.inspect().ok();
     match lock.force_release() {
         Ok(Some(holder)) if is_cooling_down(&holder) => {
@@ -126,7 +127,7 @@ fn confirm(lock: &Lock, key: &str, verb: &str, force: ForceArgs) -> Result<(), F
     Ok(())
 }
 
-/// The holder, and the fencing token of its lease.
+/// Returns the holder, and the fencing token of its lease.
 fn grant(inspection: Inspection) -> Option<(Holder, Option<FencingToken>)> {
     Some((inspection.held?.holder, inspection.last_number))
 }

@@ -25,7 +25,8 @@ use crate::{
 pub(crate) fn wait(wanted: &WaitArgs) -> Result<u8, Failure> {
     let (_client, lock) = lock(&wanted.lock, None)?;
     let key = &wanted.lock.shown;
-    // Only now, since a signal must end the tool while it waits for a password from a pipe.
+    // Handle signals only from here on, since a signal must still end tenure while it waits for a
+    // password from a pipe.
     let mut events = Events::watch().map_err(cannot_watch)?;
     let began = Moment::now();
     let end = wanted.longest.map(|longest| began + longest);
@@ -74,7 +75,7 @@ pub(crate) fn wait(wanted: &WaitArgs) -> Result<u8, Failure> {
     }
 }
 
-/// Whether this state may end without a change of settings.
+/// Whether this error may be transient, so that it can end without a change of settings.
 pub(super) fn may_end(error: &InspectError) -> bool {
     matches!(error, InspectError::Unanswered(nodes) if nodes.iter().any(NodeError::is_retryable))
 }
@@ -101,8 +102,9 @@ fn free(inspection: &Inspection, key: &str) -> Result<u8, Failure> {
     }
 }
 
-/// The interval at which clients without a queue poll as well.
+/// The time between two inspections of the lock. Clients without a queue poll at the same interval.
 const POLL: Duration = Duration::from_millis(250);
 
-/// A healthy server answers within this time, even on a busy machine.
+/// The least time that an inspection gets, even at the end of the wait. A healthy server answers
+/// within it, even on a busy machine.
 const LAST_TRY: Duration = Duration::from_secs(1);

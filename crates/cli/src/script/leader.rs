@@ -88,5 +88,6 @@ fn line(wanted: &LeaderArgs, leader: Option<&Leader>) -> String {
         .line()
 }
 
-/// As often as an observer asks a server that answers.
+/// The pause before a retry during an outage. An observer polls a healthy server at the same
+/// interval.
 const RETRY: Duration = Duration::from_millis(250);

@@ -5,7 +5,8 @@ use tenure::{NodeError, NodeReport};
 use super::trouble_of;
 use crate::{failure::chain, json::Object, level::shortcomings};
 
-/// One line says whether the server grants locks, and others what it does not offer.
+/// Describes a server: one line says whether it grants locks, and further lines what it does not
+/// offer.
 pub(super) fn lines(report: &NodeReport) -> String {
     let first = match &report.trouble {
         Some(error) => trouble_of(error),
@@ -25,7 +26,7 @@ pub(super) fn json(report: &NodeReport) -> Object {
         .text("eviction_policy", report.eviction_policy.as_deref())
 }
 
-/// The time until a server votes by itself.
+/// Returns the time until a server grants locks again by itself, in milliseconds.
 fn votes_in_ms(error: &NodeError) -> Option<u64> {
     u64::try_from(error.votes_in()?.as_millis()).ok()
 }

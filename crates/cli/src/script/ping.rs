@@ -47,7 +47,7 @@ pub(crate) fn ping(wanted: &PingArgs, all: Option<WaitForAll>) -> Result<u8, Fai
     })?;
     let of = reports.len();
     let granting = reports.iter().filter(|report| report.trouble.is_none()).count();
-    // Each shard of a cluster has locks of its own.
+    // A quorum needs a majority. A cluster needs all shards, since each has locks of its own.
     let is_quorum = !reports.iter().any(|report| report.is_shard);
     let needed = if is_quorum { of / 2 + 1 } else { of };
     let are_enough = granting >= needed;
@@ -103,7 +103,7 @@ pub(super) fn trial_lock(client: &Client, wanted: &PingArgs, own_key: &[u8]) -> 
     }
 }
 
-/// Whether the user may have the permission for other keys.
+/// Whether the server refused the trial for lack of permission, in which case another key may work.
 fn refuses_key(report: &NodeReport) -> bool {
     report.trouble.as_ref().is_some_and(|error| error.kind() == NodeErrorKind::NoPermission)
 }
@@ -112,5 +112,5 @@ fn refuses_key(report: &NodeReport) -> bool {
 /// the pattern `tenure:*`, which users of locks may access.
 const OWN_KEY: &[u8] = b"tenure:{ping}";
 
-/// As often as a waiter polls.
+/// The pause between two trials, which is also the interval at which a waiter polls.
 const TRIAL_PAUSE: Duration = Duration::from_millis(250);

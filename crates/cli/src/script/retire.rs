@@ -12,7 +12,8 @@ use crate::{
     messages::print_message,
 };
 
-/// Makes a run without a schedule the job's last one. Every release reads that as a retirement.
+/// Retires a job by recording a successful run in the period "retired" as its last one. That run
+/// has no schedule, so no version of tenure expects further runs.
 ///
 /// # Errors
 ///
@@ -43,5 +44,6 @@ pub(crate) fn retire(wanted: &LockArgs) -> Result<u8, Failure> {
     Ok(0)
 }
 
-/// As long as the record of the last run, which only this one tells from a real success.
+/// How long the record of the period "retired" is kept. It must last as long as the record of the
+/// last run, since only it tells a retirement from a real success.
 const KEEP: Duration = Duration::from_secs(7 * 86_400);

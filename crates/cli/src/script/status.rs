@@ -50,7 +50,8 @@ pub(crate) fn status(wanted: &StatusArgs) -> Result<u8, Failure> {
     }
     let (mut inspection, nodes, last_run) = asked(&lock, wanted.allow_stale);
     let nodes = nodes.map_err(failed)?;
-    // A single server always grants locks.
+    // List the servers only for a quorum, or if one has shortcomings: a single server always grants
+    // locks.
     let names_the_servers =
         nodes.len() > 1 || nodes.iter().any(|node| !shortcomings(node).is_empty());
     let nodes = if names_the_servers { nodes } else { Vec::new() };
@@ -103,13 +104,13 @@ fn judged(
         }
     };
     let last_run = match last_run {
-        // It may have ended before the lock was read.
+        // Read an unfinished run again, since it may have ended before the lock was read.
         Ok(Some(run)) if run.state == JobState::Started => lock.last_run(),
         last_run => last_run,
     };
     let error = last_run.as_ref().err().map(|error| chain(error));
     let last_run = last_run.unwrap_or_default();
-    // Only a job has one, so other locks cost no further request.
+    // Only a job has a schedule, so other locks cost no further request.
     let schedule = match last_run {
         #[cfg(feature = "cron")]
         Some(_) => JobSchedule::of(&lock.schedule()),
@@ -135,8 +136,8 @@ fn inspect(lock: &Lock, allow_stale: bool) -> Result<Inspection, InspectError> {
     if allow_stale { lock.inspect_stale() } else { lock.inspect() }
 }
 
-/// Leaves out dead waiters, and returns whether the lock is overloaded. Only a listing knows both.
-/// If the listing fails, all waiters stay.
+/// Removes dead waiters from the inspection, and returns whether the lock is overloaded. Only a
+/// listing reveals either. If the listing fails, all waiters stay.
 fn read_queue(
     client: &Client,
     lock: &Lock,
@@ -158,10 +159,12 @@ fn read_queue(
     Some(is_overloaded)
 }
 
-/// A dead waiter stays in the queue until the next release.
+/// Removes the waiters that are not in `alive`. On the server, a dead waiter stays in the queue
+/// until the next release.
 fn leave_out_dead_waiters(inspection: &mut Inspection, alive: &[Waiter]) {
     let before = inspection.waiters.len();
-    // Under overload, two waiters may draw the same ticket.
+    // Compare the holders too, since under overload two waiters may have the same ticket (the time
+    // by which the queue is ordered).
     inspection.waiters.retain(|waiter| {
         alive.iter().any(|one| one.ticket == waiter.ticket && one.holder == waiter.holder)
     });
@@ -169,13 +172,14 @@ fn leave_out_dead_waiters(inspection: &mut Inspection, alive: &[Waiter]) {
     inspection.waiting = inspection.waiting.map(|count| count.saturating_sub(dead));
 }
 
-/// Sends all requests at once, since a silent server delays each.
+/// Reads the lock, the servers' reports and the last run concurrently, since a silent server delays
+/// each request.
 fn asked(
     lock: &Lock,
     allow_stale: bool,
 ) -> (Result<Inspection, InspectError>, Result<Vec<NodeReport>, InspectError>, LastRun) {
     thread::scope(|scope| {
-        // Only the lock itself is read at a replica.
+        // With `--allow-stale`, skip the last run: only the lock itself is read at a replica.
         let last_run = scope.spawn(|| if allow_stale { Ok(None) } else { lock.last_run() });
         let nodes = scope.spawn(|| lock.nodes());
         let inspection = inspect(lock, allow_stale);

@@ -38,8 +38,8 @@ impl Standard {
     ///
     /// # Errors
     ///
-    /// Those of the operating system. EBADF if the descriptor was closed when the tool was started,
-    /// since Rust's runtime has replaced it by `/dev/null`.
+    /// An error of the operating system. It is EBADF if the descriptor was closed when tenure was
+    /// started, since Rust's runtime has replaced it by `/dev/null`.
     pub(crate) fn write_all(self, mut bytes: &[u8]) -> io::Result<()> {
         let output = io::stdout();
         let error = io::stderr();
@@ -78,8 +78,8 @@ fn wait_until_writable(to: BorrowedFd<'_>) -> io::Result<()> {
 ///
 /// # Errors
 ///
-/// Those of the operating system, if nothing is open with that number. Also if it is not open for
-/// writing.
+/// An error of the operating system if nothing is open with that number, or an error if the
+/// descriptor is not open for writing.
 pub(crate) fn inherited(number: i32) -> io::Result<File> {
     if was_closed(number) {
         return Err(io::Error::from_raw_os_error(libc::EBADF));

@@ -1,4 +1,4 @@
-//! Signals and standard descriptors as the tool has inherited them.
+//! Signal settings and standard descriptors as this process has inherited them.
 //!
 //! Rust's runtime ignores SIGPIPE and replaces closed standard descriptors by `/dev/null` before
 //! `main`. This code runs even earlier, so that the command gets the original state.
@@ -20,12 +20,12 @@ static BLOCKED: AtomicU64 = AtomicU64::new(0);
 /// Closed standard descriptors; descriptor N is bit N.
 static CLOSED: AtomicU8 = AtomicU8::new(0);
 
-/// Whether a signal was ignored at the start of the tool, as with `nohup` or after `&` in scripts.
+/// Whether a signal was ignored when tenure started, as with `nohup` or after `&` in scripts.
 pub(crate) fn is_ignored(signal: i32) -> bool {
     IGNORED.load(Ordering::Relaxed) & bit(signal) != 0
 }
 
-/// Whether a standard descriptor was closed at the start of the tool.
+/// Whether a standard descriptor was closed when tenure started.
 pub(super) fn was_closed(descriptor: i32) -> bool {
     CLOSED.load(Ordering::Relaxed) & closed_bit(descriptor) != 0
 }
@@ -62,8 +62,8 @@ pub(super) fn restore() -> io::Result<()> {
     Ok(())
 }
 
-/// Signals whose disposition is changed by Rust's runtime or the tool, and would stay changed or be
-/// reset after `exec`.
+/// Signals whose disposition is changed by Rust's runtime or by tenure, and would stay changed or
+/// be reset after `exec`.
 const CHANGED: [i32; 3] = [libc::SIGPIPE, libc::SIGCHLD, libc::SIGXFSZ];
 
 /// Runs before the runtime starts, like a constructor in C++.

@@ -5,19 +5,21 @@
 
 use rustix::process::Pid;
 
-/// The group of a process, or of this one; `None` if it has no number here.
+/// Returns the group of a process, or of this process for `None`. The result is `None` if the group
+/// has no id in this PID namespace.
 pub(crate) fn group_of(process: Option<Pid>) -> Option<Pid> {
     // SAFETY: the call only returns a number.
     valid(unsafe { libc::getpgid(Pid::as_raw(process)) })
 }
 
-/// The leader of this session; `None` if it has no number here.
+/// Returns the leader of this session, or `None` if it has no id in this PID namespace.
 pub(crate) fn session_leader() -> Option<Pid> {
     // SAFETY: the call only returns a number.
     valid(unsafe { libc::getsid(0) })
 }
 
-/// The process with this number, which is negative after an error.
+/// Converts a system call's result to a `Pid`. Returns `None` for 0, and for the negative result of
+/// an error.
 fn valid(number: i32) -> Option<Pid> {
     Pid::from_raw(number.max(0))
 }

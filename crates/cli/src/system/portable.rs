@@ -2,7 +2,7 @@
 //!
 //! * Processes that leave the command's group are not found, so they survive a stop and the loss of
 //!   a lease, and run on while the job is stopped.
-//! * The command survives if the tool is killed.
+//! * The command survives if tenure is killed.
 //! * An inner `tenure run` does not know when an outer one will kill it, so its lock ends with its
 //!   TTL.
 //! * The clock stops while the machine is suspended.
@@ -17,12 +17,12 @@ use rustix::{
 
 use super::Moment;
 
-/// The time since some point before the start of the tool.
+/// Returns the time since some point before the start of this process.
 pub(crate) fn since_start() -> Duration {
     Duration::try_from(clock_gettime(ClockId::Monotonic)).unwrap_or_default()
 }
 
-/// Uses the time limit of `poll`.
+/// A timer that uses the time limit of `poll`.
 #[derive(Debug)]
 pub(crate) struct SystemTimer;
 
@@ -50,16 +50,16 @@ pub(crate) fn is_reserved_ignored(_: i32) -> bool {
 
 pub(crate) fn ignore_reserved(_: i32) {}
 
-/// Orphans cannot be adopted.
+/// Does nothing, since orphans cannot be adopted here.
 pub(crate) fn adopt_orphans() {}
 
-/// There is no such signal.
+/// Does nothing, since there is no portable signal for the death of a parent.
 #[expect(clippy::unnecessary_wraps, reason = "it fails on Linux")]
 pub(crate) fn die_with_parent() -> io::Result<()> {
     Ok(())
 }
 
-/// A process, which is never found.
+/// A stand-in for Linux's snapshot of a process. No process is ever found.
 #[derive(Debug)]
 pub(crate) struct ProcessInfo {
     pub(crate) pid: Pid,
@@ -96,12 +96,12 @@ impl ProcessInfo {
     }
 }
 
-/// Descendants cannot be listed.
+/// Returns nothing, since descendants cannot be listed here.
 pub(crate) fn descendants(_: &[ProcessInfo]) -> Vec<ProcessInfo> {
     Vec::new()
 }
 
-/// There is no file that tells inner tools the time of the kill.
+/// A stand-in that does nothing: here, no file tells nested runs the time of the kill.
 #[derive(Debug)]
 pub(crate) struct Deadline;
 

@@ -1,4 +1,4 @@
-//! Signals that the tool sends to itself, and changes to signal masks and dispositions.
+//! Signals that tenure sends to itself, and changes to signal masks and dispositions.
 #![expect(unsafe_code, reason = "signal dispositions and masks")]
 
 use std::{mem, ptr};
@@ -8,7 +8,7 @@ use rustix::process::{Signal, getpid, kill_current_process_group, kill_process};
 use super::found::is_ignored;
 
 /// All standard signals that end a process by default, except those for its own faults, and those
-/// that Rust or the tool ignores.
+/// that Rust or tenure ignores.
 pub(crate) const ENDING: &[i32] = &[
     libc::SIGINT,
     libc::SIGTERM,
@@ -29,12 +29,12 @@ pub(crate) const ENDING: &[i32] = &[
     libc::SIGSTKFLT,
 ];
 
-/// Who gets a signal that the tool raises.
+/// Who gets a signal that tenure raises.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Recipients {
-    /// Only the tool, since the rest of its job has got the signal already.
+    /// Only this process, since the rest of its shell job has received the signal already.
     Tool,
-    /// The tool's whole process group.
+    /// This process's whole group.
     Job,
 }
 
@@ -76,7 +76,7 @@ fn raise(recipients: Recipients, signal: Signal) {
     }
 }
 
-/// Unblocks these signals, which the tool's parent may have blocked. Without SIGCHLD the tool would
+/// Unblocks these signals, which tenure's parent may have blocked. Without SIGCHLD, tenure would
 /// not notice the end of the command. The command gets the original mask.
 pub(crate) fn receive(signals: &[i32]) {
     change_mask(libc::SIG_UNBLOCK, signals);
@@ -100,7 +100,7 @@ fn change_mask(how: i32, signals: &[i32]) {
     }
 }
 
-/// Makes a write beyond the file size limit fail. By default it would kill the tool, and its lock
+/// Makes a write beyond the file size limit fail. By default it would kill this process, whose lock
 /// would remain.
 pub(crate) fn outlive_file_limits() {
     // SAFETY: ignoring a signal runs no code.

@@ -19,7 +19,7 @@ use rustix::{
 use super::{found, platform};
 
 /// Prepares the child: it dies with the thread that starts it, takes the terminal if it is given
-/// one, and gets the signals and standard descriptors that the tool has inherited.
+/// one, and gets the signal settings and standard descriptors that tenure has inherited.
 ///
 /// The child takes the terminal itself, since the parent might be too late: the command may read it
 /// at once.
@@ -68,7 +68,7 @@ pub(crate) fn take_terminal(terminal: BorrowedFd<'_>, group: Pid) -> io::Result<
         let mut before: libc::sigset_t = mem::zeroed();
         libc::sigemptyset(&raw mut output);
         libc::sigaddset(&raw mut output, libc::SIGTTOU);
-        // Otherwise this would stop a background process.
+        // Block SIGTTOU, with which `tcsetpgrp` would otherwise stop a background process.
         libc::pthread_sigmask(libc::SIG_BLOCK, &raw const output, &raw mut before);
         let taken = tcsetpgrp(terminal, group);
         libc::pthread_sigmask(libc::SIG_SETMASK, &raw const before, ptr::null_mut());

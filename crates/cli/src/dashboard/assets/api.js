@@ -173,10 +173,16 @@
 
 /** @typedef {{ locks: Locks, servers: Servers, detail: Detail | null }} Sample */
 
-/** The rows on a page of the table. The dashboard filters and sorts, so no more are sent. */
+/**
+ * The number of rows on a page of the table. The dashboard filters and sorts, so it sends no more
+ * than these.
+ */
 export const PAGE_SIZE = 100;
 
-/** A dashboard that takes longer counts as gone, since what the page shows is getting old. */
+/**
+ * The timeout of a request. A slower dashboard counts as unreachable, since what the page shows is
+ * getting old.
+ */
 const TIME_LIMIT_MS = 5000;
 
 /**

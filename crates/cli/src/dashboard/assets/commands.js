@@ -21,7 +21,7 @@ export function commands(lock, prefix) {
   return [
     command("status", `tenure status ${words}`),
     isHeld(lock) && command("wait", `tenure wait ${words}`),
-    // A value that tenure did not write may be data.
+    // Offer no forced release for a foreign holder: a value that tenure did not write may be data.
     isHeld(lock) && !lock.foreign && command("release", `tenure release --force ${words}`),
     html("p", { class: "note" }, texts.commandsNeedServers),
   ];

@@ -48,7 +48,7 @@ export function detail(route, answer) {
 
 /** @param {WholeLock} lock */
 function present(lock) {
-  // They come in the order of their ends, which each renewal changes.
+  // Sort the shares by label. They arrive in order of expiry, which each renewal changes.
   const byLabel = [...lock.shares].sort((a, b) => (a.holder ?? "").localeCompare(b.holder ?? ""));
   const shares = byLabel.map((share) => claim(share, texts.left(duration(share.ttl_ms))));
   const waiters = lock.waiters.map((waiter) => claim(waiter, duration(waiter.waiting_ms)));

@@ -15,7 +15,7 @@ export function html(tag, attributes, ...children) {
 }
 
 /**
- * The same for an element of SVG.
+ * An SVG element. An attribute that is `null` or `false` is left out.
  * @param {string} tag
  * @param {Attributes} attributes
  * @param {Child[]} children

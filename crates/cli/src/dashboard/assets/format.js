@@ -55,8 +55,8 @@ export function mebibytes(bytes) {
 }
 
 /**
- * Text that others have chosen. Its invisible characters are escaped, and its direction does not
- * change that of its neighbours.
+ * An element for untrusted text, such as a key or a label. Invisible characters are escaped, and
+ * the text's writing direction does not change that of its neighbours.
  * @param {string} text
  */
 export function name(text) {

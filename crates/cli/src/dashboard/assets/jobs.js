@@ -88,7 +88,8 @@ function began(run) {
 }
 
 /**
- * Without a schedule, nobody can say that no run is missed.
+ * Shows whether a job has missed a run or is overdue. Returns `null` if that is unknown: without a
+ * schedule, nobody can say that no run is missed.
  * @param {Lock} lock
  */
 function missedRun({ job, schedule }) {
@@ -131,7 +132,7 @@ function parts(main, note) {
 }
 
 /**
- * A scheduled time stays in the zone of its job, as in the crontab.
+ * Formats a scheduled time to the minute. It stays in the zone of its job, as in the crontab.
  * @param {string | null} time in the form of RFC 3339
  */
 function date(time) {

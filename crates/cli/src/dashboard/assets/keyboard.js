@@ -1,4 +1,4 @@
-// The keys that move through the page. Tab and Enter need no help.
+// Keyboard navigation of the page. The browser handles Tab and Enter by itself.
 
 /** @param {KeyboardEvent} event */
 export function onKey(event) {

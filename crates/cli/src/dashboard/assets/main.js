@@ -16,7 +16,7 @@ import { filters, footer, table } from "./table.js";
 
 const POLL_MS = 500;
 
-/** The route of the last answer. */
+/** The route for which the last answer was fetched. */
 let answered = current();
 
 /** @type {Knowledge} */
@@ -30,7 +30,7 @@ let timer = 0;
 async function refresh() {
   clearTimeout(timer);
   const request = ++requests;
-  // A hidden page does not ask, so what it shows is old until the next answer.
+  // A hidden page does not poll, so mark its content as stale until the next answer.
   if (document.hidden) {
     document.body.classList.add("stale");
     return;
@@ -134,7 +134,7 @@ async function onClick({ target }) {
     await copy(target);
     draw();
   } else if (!target.closest("a") && getSelection()?.isCollapsed) {
-    // A whole row is a link, unless one selects text in it.
+    // A click anywhere in a row follows the row's link, unless the user is selecting text.
     target.closest("#locks tbody tr")?.querySelector("a")?.click();
   }
 }
@@ -142,7 +142,7 @@ async function onClick({ target }) {
 /** @param {Event} event */
 function onInput({ target }) {
   if (target instanceof HTMLInputElement) {
-    // Each letter would otherwise be a step in the history.
+    // Replace the history entry, or each typed letter would be a step in the history.
     location.replace(link(current(), { filter: target.value, page: "1" }));
     // The links must have the new filter before the answer comes.
     draw();

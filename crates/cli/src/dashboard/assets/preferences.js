@@ -8,7 +8,7 @@ export let texts = (stored("language") ?? navigator.language).startsWith("zh") ?
 
 let theme = stored("theme");
 
-/** Tells the style sheet, and screen readers. */
+/** Sets the language and the theme on the document, for screen readers and the style sheet. */
 export function apply() {
   document.documentElement.lang = texts.language;
   if (theme) {

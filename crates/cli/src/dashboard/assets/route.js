@@ -1,5 +1,5 @@
-// What the user looks at. It is kept in the fragment of the URL, so that one can send a link to
-// it, and go back.
+// The route, which says what the user looks at. It is kept in the fragment of the URL, so that a
+// view can be linked to, and the back button works.
 
 /**
  * @typedef {object} Route
@@ -12,7 +12,7 @@
  * @property {string} lock the id of the lock whose detail is open
  */
 
-/** What each table can be narrowed to. */
+/** The states by which each table can be filtered. */
 export const STATES = /** @type {const} */ ({
   locks: [
     "unknown",
@@ -73,7 +73,8 @@ export function current() {
 }
 
 /**
- * The view of servers has no table of its own, and remembers the settings of that of locks.
+ * Returns the table whose settings apply in a view. The view of servers has no table of its own,
+ * and remembers the settings of the table of locks.
  * @param {Route["view"]} view
  */
 export function tableOf(view) {
@@ -81,7 +82,7 @@ export function tableOf(view) {
 }
 
 /**
- * The link to a route that differs from another.
+ * Returns the link to `route` with these changes applied.
  * @param {Route} route
  * @param {Partial<Route>} changes
  */

@@ -62,7 +62,8 @@ export function header(route, knowledge) {
 }
 
 /**
- * What a tab changes in the route. The jobs begin with those that need attention.
+ * Returns the changes to the route when the user opens the tab of `view`. The table of jobs begins
+ * with the jobs that need attention.
  * @param {Route} route
  * @param {Route["view"]} view
  * @returns {Partial<Route>}
@@ -109,7 +110,8 @@ export function outage(route, knowledge) {
     { id: "outage", class: "card", "data-tone": status },
     // An alert is read aloud whenever it changes, so the running time is outside of it.
     html("div", { role: "alert" }, html("h2", {}, title), html("p", {}, meaning)),
-    // Below the texts that change, the link would move away from a finger.
+    // The link comes before the texts that change. Below them, it would move while the user tries
+    // to tap it.
     leadsToFindings &&
       html(
         "p",

@@ -25,7 +25,10 @@ import { COLUMNS, SORTS, STATES, link, tableOf } from "./route.js";
 
 /** @typedef {(typeof COLUMNS)["locks" | "jobs"][number]} Column */
 
-/** Of these columns, the largest values are the interesting ones. */
+/**
+ * The columns that are first sorted in descending order, since their largest values are the
+ * interesting ones.
+ */
 const LARGEST_FIRST = ["held", "waiting", "longest_wait"];
 
 /** These states get a filter only while a lock is in them. */
@@ -97,7 +100,7 @@ export function table(route, answer) {
 }
 
 /**
- * Says how the table comes about, and which keys work.
+ * The footer, which says how the table is sampled and selected, and lists the keyboard shortcuts.
  * @param {Locks} answer
  */
 export function footer(answer) {
@@ -190,7 +193,8 @@ function waiters({ waiting, overloaded }) {
 }
 
 /**
- * A phone has no room for columns. It shows each cell with its label, and leaves out idle ones.
+ * A cell of the table. A phone has no room for columns, so it shows each cell with its label, and
+ * leaves out the "idle" cells, which have nothing to report.
  * @param {Column} column
  * @param {Child} content
  */

@@ -12,7 +12,10 @@ const COLOURS = 5;
 /** The height of each lane of the chart, in pixels. */
 const LANE = 22;
 
-/** A start that seems this much later is a restart, and not the delay of an answer. */
+/**
+ * How much later the estimated start of the dashboard must be to count as a restart, and not as a
+ * delayed answer.
+ */
 const RESTART_MS = 5000;
 
 /** When the dashboard started, by the clock of the browser. */
@@ -52,7 +55,7 @@ export function timeline(detail) {
 }
 
 /**
- * One lane has the holders, and the other the length of the queue.
+ * Draws the chart. One lane shows the holders, and the other the length of the queue.
  * @param {Span[]} spans
  * @param {number} wholeMs
  * @param {(span: Span) => string} colour
@@ -74,7 +77,7 @@ function chart(spans, wholeMs, colour) {
   const lane = (label, bars) => [html("span", {}, label), svg("svg", { height: LANE }, ...bars)];
   const longestQueue = Math.max(1, ...spans.map((span) => span.waiting ?? 0));
   const holds = spans.map((span) => bar(span, LANE, colour(span)));
-  // Two holds of one holder have the same colour.
+  // Draw a line at each new grant, since two holds of one holder have the same colour.
   const grants = spans.filter((span, index) => index > 0 && span.fence !== spans[index - 1]?.fence);
   const borders = grants.map((span) => svg("line", { x1: start(span), x2: start(span), y2: LANE }));
   const queues = spans.map((span) =>
@@ -84,7 +87,7 @@ function chart(spans, wholeMs, colour) {
   );
   return html(
     "div",
-    // The list below says the same in words.
+    // Hide the chart from screen readers, since the list below gives the same information in words.
     { class: "chart note", "aria-hidden": "true" },
     ...lane(texts.holder, [...holds, ...borders]),
     ...lane(texts.columns.waiting, queues),

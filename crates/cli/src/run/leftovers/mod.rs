@@ -30,30 +30,32 @@ pub(super) enum Action<'a> {
     Wait,
 }
 
-/// Decides whether the lock is kept for these processes, and which signals they get.
+/// Decides whether the lock is kept for the processes that the command has left behind, and which
+/// signals they get.
 ///
-/// A stop signal ends a wrapper such as `npm start` at once, while its worker still drains, and that
-/// is work under the lock. After any other end, they are in the background, as under a shell.
+/// A *stop* is a signal that ends the command, such as SIGTERM. It ends a wrapper such as
+/// `npm start` at once, while the wrapper's worker still drains, and that is work under the lock.
+/// After any other end, the leftover processes are in the background, as under a shell.
 #[derive(Debug, Default)]
 pub(super) struct Leftovers {
     has_terminal: bool,
     is_single_child: bool,
-    /// Whether systemd may signal all descendants together with the tool.
+    /// Whether systemd may signal all descendants together with tenure.
     is_service: bool,
-    /// The signals that the tool has received for the command.
+    /// The signals that tenure has received for the command.
     received: HashSet<i32>,
-    /// Whether the tool has sent SIGTERM to the running command. systemd may have ended the command
+    /// Whether tenure has sent SIGTERM to the running command. systemd may have ended the command
     /// first, and has then signalled all its descendants too.
     has_forwarded_term: bool,
-    /// The leaders of other groups to which the stop was passed on.
+    /// The leaders of other process groups to which the terminating signal was passed on.
     signalled: HashSet<Pid>,
     /// For each forwarded signal, the groups without a leader that it has yet to reach.
     leaderless: HashMap<i32, Vec<LeaderlessGroup>>,
-    /// How often Ctrl-C has reached the tool itself. While the command runs, only the first counts.
+    /// How often Ctrl-C has reached tenure itself. While the command runs, only the first counts.
     ctrl_c_count: u32,
-    /// Whether a second Ctrl-C has had its effect.
+    /// Whether a second Ctrl-C has already caused SIGTERM to be sent.
     was_terminated: bool,
-    /// Until when they may end without a message.
+    /// The time until which leftover processes may end without a message.
     silent_until: Option<Moment>,
     was_announced: bool,
 }
@@ -65,9 +67,11 @@ pub(super) struct Leftovers {
 #[derive(Debug)]
 struct LeaderlessGroup {
     id: i32,
-    /// Whether the command had a handler. Bash runs its EXIT trap, and still dies of the signal.
+    /// Whether the command had a handler for the signal, and so may have passed it on. Bash runs
+    /// its EXIT trap, and still dies of the signal.
     command_may_pass_on: bool,
-    /// Whether a member could get the signal, and live on.
+    /// Whether a member could receive the signal and live on to finish its work: it has a handler,
+    /// or systemd may have signalled it.
     may_drain: bool,
 }
 
@@ -82,7 +86,8 @@ impl Leftovers {
 
     /// Notes the groups without a leader, just before the running command gets a signal.
     pub(super) fn record_groups(&mut self, signal: i32, command: &ProcessInfo, before: &Remaining) {
-        // A shared group seems to have no leader, and has got the signal from the terminal already.
+        // A group that the command shares with tenure seems to have no leader, and has already
+        // received the signal from the terminal.
         if before.shares_group {
             return;
         }
@@ -94,8 +99,9 @@ impl Leftovers {
         self.leaderless.entry(signal).or_insert_with(|| groups.collect());
     }
 
-    /// Notes a signal that all orphaned groups get after the command's end, so that no stop follows
-    /// another.
+    /// Notes a signal that all orphaned groups get after the command's end. The leaderless groups
+    /// are then no longer owed this signal, nor any other if it is SIGTERM, so that no group is
+    /// told twice to end.
     pub(super) fn record_further_signal(&mut self, signal: i32) {
         self.leaderless.retain(|stop, _| signal != *stop && signal != SIGTERM);
     }
@@ -104,7 +110,8 @@ impl Leftovers {
         self.has_forwarded_term = true;
     }
 
-    /// Returns whether this Ctrl-C is an ordinary SIGINT, and does not end the wait.
+    /// Records a Ctrl-C that tenure itself has received. Returns whether to forward it as an
+    /// ordinary SIGINT, rather than to escalate in order to end the wait.
     pub(super) fn record_ctrl_c(&mut self, witnessed_ctrl_c: u32, has_ended: bool) -> bool {
         let is_first = self.ctrl_c_count + witnessed_ctrl_c == 0;
         if is_first || has_ended {
@@ -113,8 +120,8 @@ impl Leftovers {
         is_first || !has_ended
     }
 
-    /// Decides one check after the command has ended. Says once what follows if processes outlive
-    /// the command by more than `linger_timeout`.
+    /// Returns the actions for one check after the command has ended. If processes outlive the
+    /// command by more than `linger_timeout`, a message says once what happens to them.
     pub(super) fn decide<'a>(
         &mut self,
         remaining: &'a Remaining,
@@ -169,7 +176,8 @@ impl Leftovers {
         self.received.iter().copied().filter(is_stop)
     }
 
-    /// Whether a stop applies to these workers. Only Linux lists them.
+    /// Whether these workers are expected to end, because of a signal that has ended the command.
+    /// Only Linux lists them.
     pub(super) fn are_stopping(&self, remaining: &Remaining, end: CommandEnd) -> bool {
         let workers = &remaining.workers;
         self.stops(end).any(|signal| {
@@ -185,8 +193,8 @@ impl Leftovers {
         })
     }
 
-    /// Gives the stop to the groups that it has missed. A second signal could cut a worker's
-    /// draining short, so in doubt a process gets none.
+    /// Passes the signal that ended the command on to the process groups that it has missed. A
+    /// second signal could cut a worker's draining short, so in doubt a process gets none.
     fn pass_stop_on<'a>(&mut self, remaining: &'a Remaining, end: CommandEnd) -> Vec<Action<'a>> {
         let signal = match end {
             _ if self.has_forwarded_term => SIGTERM,
@@ -206,7 +214,8 @@ impl Leftovers {
                 continue;
             }
             if !leader.dies_of(signal) {
-                // `timeout` and a nested tool pass it on themselves.
+                // Signal only the leader, since `timeout` and a nested `tenure` pass the signal on
+                // themselves.
                 recipients.push(leader);
                 continue;
             }
@@ -218,18 +227,21 @@ impl Leftovers {
         recipients.into_iter().map(|one| Action::Signal(one, signal)).collect()
     }
 
-    /// The groups without a leader that must get the stop now. Each is returned once.
+    /// Returns the leaderless groups that must get the terminating signal now. Each is returned
+    /// once.
     fn take_leaderless_groups(
         &mut self,
         remaining: &Remaining,
         end: CommandEnd,
         signal: i32,
     ) -> Vec<i32> {
-        // Its exit code would hide that a background writer was cut short.
+        // Signal none if the command succeeded: its exit code would hide that a background writer
+        // was cut short.
         if end == CommandEnd::Status(0) {
             return Vec::new();
         }
-        // They come last, since a draining script may still use its tunnel, and then stop it itself.
+        // Leaderless groups come last, since a draining script may still use its tunnel, and then
+        // stop the tunnel itself.
         let is_draining = |one: &ProcessInfo| {
             let has_got_stop =
                 one.group == remaining.command.as_raw_pid() || self.signalled.contains(&one.pid);
@@ -249,7 +261,8 @@ impl Leftovers {
         groups.extract_if(.., is_due).map(|group| group.id).collect()
     }
 
-    /// The first Ctrl-C is a stop, the second sends SIGTERM, and the third SIGKILL.
+    /// Escalates with the number of Ctrl-Cs: the first counts as SIGINT, the second sends SIGTERM,
+    /// and the third SIGKILL.
     fn obey_ctrl_c<'a>(&mut self, remaining: &'a Remaining, witnessed: u32) -> Vec<Action<'a>> {
         let mut actions = Vec::new();
         let count = self.ctrl_c_count + witnessed;
@@ -301,5 +314,5 @@ pub(super) fn names_of(processes: &[ProcessInfo]) -> String {
     format!("{}{more}", names.join(", "))
 }
 
-/// More names would hide the message.
+/// The most processes that a message lists. More names would hide the message.
 const MAX_NAMES: usize = 8;

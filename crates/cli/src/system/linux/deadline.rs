@@ -13,11 +13,11 @@ use rustix::fs::{MemfdFlags, memfd_create};
 
 use crate::system::Moment;
 
-/// The file in which a tool publishes the time at which it will kill its descendants.
+/// The file in which a `tenure run` publishes the time at which it will kill its descendants.
 ///
 /// That time is unknown until the lease is lost, so an environment variable cannot contain it.
 /// Instead the variable contains the path of a file in memory, in `/proc`, together with those of
-/// all outer tools.
+/// all outer runs.
 #[derive(Debug)]
 pub(crate) struct Deadline(Option<File>);
 
@@ -41,16 +41,17 @@ impl Deadline {
         names.join(":".as_ref())
     }
 
-    /// Publishes the time.
+    /// Publishes the time at which this process will kill its descendants.
     pub(crate) fn publish(&self, at: Moment) {
         if let Some(file) = &self.0 {
-            // Fails only for a lack of memory. Inner tools are killed at that time in any case.
+            // Fails only for a lack of memory. Nested runs are killed at that time in any case.
             _ = file
                 .write_all_at(format!("{MARK}{:020}\n", at.of_start().as_nanos()).as_bytes(), 0);
         }
     }
 
-    /// The times that outer tools have published, each with the tool's distance in levels.
+    /// Returns the kill times that outer runs have published, each with that run's distance in
+    /// levels of nesting.
     pub(crate) fn of_outer() -> Vec<(u32, Moment)> {
         let names = env::var_os(Self::VARIABLE).unwrap_or_default();
         let names: Vec<_> = env::split_paths(&names).collect();
@@ -59,7 +60,8 @@ impl Deadline {
     }
 
     fn read(name: &Path) -> Option<Moment> {
-        // The number may now belong to any other file of that process, which might never end.
+        // Read only regular files. The descriptor's number may have been reused for another file of
+        // that process, whose read might never end.
         if !fs::metadata(name).ok()?.is_file() {
             return None;
         }

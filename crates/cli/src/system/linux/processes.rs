@@ -1,6 +1,6 @@
-//! The tool's descendants, from `/proc`.
+//! Finds this process's descendants in `/proc`.
 //!
-//! Processes that leave the command's group are found by their parents. The tool is a child
+//! Processes that leave the command's group are found by their parents. Tenure is a child
 //! subreaper, so orphans become its own children. It lists children until it finds no new one, and
 //! signals by pidfd, so a reused process id is safe.
 
@@ -18,7 +18,7 @@ use rustix::{
 };
 use tenure_core::Shown;
 
-/// Makes the tool the parent of all its orphaned descendants, so that it can find them.
+/// Makes this process the parent of all its orphaned descendants, so that it can find them.
 pub(crate) fn adopt_orphans() {
     // Requires Linux 3.4. Otherwise daemonised processes are not found.
     _ = set_child_subreaper(Some(getpid()));
@@ -29,7 +29,7 @@ pub(crate) fn die_with_parent() -> io::Result<()> {
     Ok(set_parent_process_death_signal(Some(Signal::KILL))?)
 }
 
-/// A descendant of the tool.
+/// A snapshot of a process, usually a descendant of this one.
 #[derive(Debug)]
 pub(crate) struct ProcessInfo {
     /// The process id.
@@ -44,11 +44,12 @@ pub(crate) struct ProcessInfo {
     pub(crate) session: i32,
     /// Whether a signal has stopped it.
     pub(crate) is_stopped: bool,
-    /// One bit for each standard signal that it ignores.
+    /// One bit for each standard signal that the process ignores.
     ignored_signals: u64,
-    /// The same for those that it catches.
+    /// One bit for each standard signal that the process catches.
     caught_signals: u64,
-    /// The same for those that it blocks: in order to wait for them, or only while it forks.
+    /// One bit for each standard signal that the process blocks, either to wait for it, or only
+    /// while it forks.
     blocked_signals: u64,
     /// The start time, which distinguishes it from a later process with the same id.
     started: u64,
@@ -88,12 +89,12 @@ impl ProcessInfo {
         })
     }
 
-    /// Whether it ignores this standard signal.
+    /// Whether the process ignores this standard signal.
     pub(crate) const fn ignores(&self, signal: i32) -> bool {
         self.ignored_signals & (1 << (signal - 1)) != 0
     }
 
-    /// Whether it has a handler for this standard signal.
+    /// Whether the process has a handler for this standard signal.
     pub(crate) const fn catches(&self, signal: i32) -> bool {
         self.caught_signals & (1 << (signal - 1)) != 0
     }
@@ -113,7 +114,8 @@ impl ProcessInfo {
     ///
     /// # Errors
     ///
-    /// Those of the operating system, such as EPERM. It is not an error if the process has ended.
+    /// An error of the operating system, such as EPERM. It is not an error if the process has
+    /// ended.
     pub(crate) fn signal(&self, signal: Signal) -> io::Result<()> {
         let handle = pidfd_open(self.pid, PidfdFlags::empty());
         if Self::find(self.pid).is_none_or(|now| !now.is(self)) {
@@ -133,8 +135,8 @@ impl ProcessInfo {
     }
 }
 
-/// All live descendants of the tool, without the given processes and their descendants. Empty if
-/// `/proc` does not show them.
+/// Returns all live descendants of this process, except the given processes and their descendants.
+/// Empty if `/proc` does not show them.
 pub(crate) fn descendants(without: &[ProcessInfo]) -> Vec<ProcessInfo> {
     let own = getpid();
     // The /proc of another PID namespace shows other processes with our ids.
@@ -147,7 +149,8 @@ pub(crate) fn descendants(without: &[ProcessInfo]) -> Vec<ProcessInfo> {
     let has_lists = fs::File::open(format!("/proc/{own}/task/{own}/children")).is_ok();
     let mut found: Vec<ProcessInfo> = Vec::new();
     let mut met: HashSet<Pid> = HashSet::new();
-    // Repeated, since processes whose parents end in the meantime become the tool's own children.
+    // Repeated, since processes whose parents end in the meantime become this process's own
+    // children.
     for _ in 0..MAX_PASSES {
         let mut scanned = (!has_lists).then(children_by_parent);
         let mut children = |parent| match &mut scanned {
@@ -172,11 +175,11 @@ pub(crate) fn descendants(without: &[ProcessInfo]) -> Vec<ProcessInfo> {
     found
 }
 
-/// Limits the passes, since a process may keep starting others.
+/// The most passes over the process tree, since a process may keep starting others.
 const MAX_PASSES: usize = 8;
 
-/// The children of all threads of a process. The kernel lists them, so this takes time for the
-/// tool's descendants only, not for all processes on the host. The list may miss a child while
+/// Returns the children of all threads of a process. The kernel lists them, so this takes time for
+/// tenure's descendants only, not for all processes on the host. The list may miss a child while
 /// another ends.
 fn listed_children(parent: Pid) -> Vec<Pid> {
     let threads = fs::read_dir(format!("/proc/{}/task", parent.as_raw_nonzero()));

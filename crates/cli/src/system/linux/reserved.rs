@@ -6,7 +6,7 @@
 
 use std::{ops::RangeInclusive, ptr};
 
-/// Their numbers in glibc and musl.
+/// The numbers of the reserved signals in glibc and musl.
 pub(crate) const RESERVED: RangeInclusive<i32> = 32..=33;
 
 /// The kernel's description of a signal's action. Only the first member matters for an ignored

@@ -31,7 +31,7 @@ impl SystemTimer {
     ///
     /// # Errors
     ///
-    /// Those of the operating system.
+    /// An error of the operating system.
     pub(crate) fn new() -> io::Result<Self> {
         Ok(Self(timerfd_create(TimerfdClockId::Boottime, TimerfdFlags::CLOEXEC)?))
     }
