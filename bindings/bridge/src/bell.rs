@@ -8,22 +8,25 @@ use std::{
 
 use crate::process::locked;
 
-/// Calls a function of the host, on any thread. That function must not block.
+/// Notifies the host language by calling one of its functions, on any thread. That function must
+/// not block.
 pub struct Bell {
     ring: Box<dyn Fn() + Send + Sync>,
     rings_once_per_batch: bool,
-    /// The numbers of the calls that were woken.
+    /// The IDs of the calls that were woken and that the host has not taken yet.
     woken: Mutex<Vec<u64>>,
 }
 
 impl Bell {
-    /// Rings at every wake. That suits a host in which a signal can raise an exception between a
-    /// ring and [`take_woken`](Self::take_woken): the next ring makes up for it.
+    /// Creates a bell that calls `ring` at every wake. This suits a host in which a signal can
+    /// raise an exception between a ring and [`take_woken`](Self::take_woken): the next ring makes
+    /// up for the missed one.
     pub fn new(ring: impl Fn() + Send + Sync + 'static) -> Arc<Self> {
         Self::with(Box::new(ring), false)
     }
 
-    /// Rings only for the first number after each [`take_woken`](Self::take_woken).
+    /// Creates a bell that calls `ring` only for the first woken call after each
+    /// [`take_woken`](Self::take_woken).
     pub fn once_per_batch(ring: impl Fn() + Send + Sync + 'static) -> Arc<Self> {
         Self::with(Box::new(ring), true)
     }
@@ -32,12 +35,13 @@ impl Bell {
         Arc::new(Self { ring, rings_once_per_batch, woken: Mutex::default() })
     }
 
-    /// The waker of a call. It needs a number if several calls share the bell.
+    /// Returns a waker that rings this bell. `call` is the ID that the bell reports, which is
+    /// needed if several calls share the bell.
     pub fn waker(self: &Arc<Self>, call: Option<u64>) -> Waker {
         Waker::from(Arc::new(BellPull { bell: Arc::clone(self), call }))
     }
 
-    /// The numbers of the calls that were woken since the last time.
+    /// Removes and returns the IDs of the calls that have been woken.
     pub fn take_woken(&self) -> Vec<u64> {
         mem::take(&mut locked(&self.woken))
     }

@@ -16,7 +16,7 @@ type Work<T> = Pin<Box<dyn Future<Output = Result<T, Failure>> + Send>>;
 
 /// A request that is not answered yet. It begins at the first poll.
 pub struct Call<T> {
-    /// `None` once it has ended.
+    /// The future that the host polls; `None` once the call has finished or was cancelled.
     work: Mutex<Option<Work<T>>>,
     engine: Arc<Engine>,
 }
@@ -67,7 +67,8 @@ impl<T> Call<T> {
     pub fn cancel(&self) {
         let work = locked(&self.work).take();
         if self.engine.is_inherited() {
-            // Dropping it would wake an engine that does not run here, and might never return.
+            // In a forked child, dropping the future would wake an engine that does not run here,
+            // and might never return.
             mem::forget(work);
         }
     }

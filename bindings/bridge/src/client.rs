@@ -29,11 +29,13 @@ pub struct Settings {
     pub log: Arc<Log>,
 }
 
-/// It starts an engine at its first call in each process.
+/// The client behind a binding's client object. It starts an engine at its first call in each
+/// process, so it survives a fork.
 #[derive(Debug)]
 pub struct Client {
     settings: Settings,
-    /// Only the host's threads lock it, and none of them forks meanwhile.
+    /// The engine, and whether the client is closed. Only the host's threads lock this mutex, and
+    /// none of them forks meanwhile.
     state: Mutex<State>,
 }
 
@@ -47,19 +49,20 @@ impl Client {
     /// Checks the addresses. Starts no thread, and sends nothing.
     pub fn new(mut settings: Settings) -> Result<Arc<Self>, Failure> {
         if settings.provider.is_some() {
-            // For the check that a server needs it. Each engine sets a source of its own.
+            // A placeholder, so that `check` can verify that a server needs credentials. Each
+            // engine sets the real source.
             settings.builder = settings.builder.credentials(async |_| Err("no engine runs".into()));
         }
         settings.builder.check()?;
         Ok(Arc::new(Self { settings, state: Mutex::default() }))
     }
 
-    /// The addresses for another process, with their passwords.
+    /// Returns the addresses, with their passwords, in a form that another process can use.
     pub fn addresses(&self) -> String {
         self.settings.builder.absolute_addresses()
     }
 
-    /// The engine of this process.
+    /// Returns the engine of this process, and starts one if there is none.
     pub(crate) fn engine(&self) -> Result<Arc<Engine>, Failure> {
         let mut state = locked(&self.state);
         if state.is_closed {
@@ -76,7 +79,8 @@ impl Client {
         Ok(Arc::clone(state.engine.insert(engine)))
     }
 
-    /// Starts the engine now, and returns the services that the host must attend to.
+    /// Starts the engine now, and returns the services (logging, credentials) whose work the host
+    /// must do.
     pub fn start(&self) -> Result<Vec<Arc<Service>>, Failure> {
         Ok(self.engine()?.services())
     }
@@ -104,8 +108,8 @@ impl Client {
         }))
     }
 
-    /// Refuses further calls. The result ends all waits and releases all leases; `None` if no
-    /// engine runs in this process.
+    /// Refuses further calls, and returns a call that ends all waits and releases all leases.
+    /// Returns `None` if no engine runs in this process.
     pub fn close(&self) -> Option<Call<Value>> {
         let mut state = locked(&self.state);
         state.is_closed = true;
@@ -113,7 +117,8 @@ impl Client {
         let client = engine.client().clone();
         let services = engine.take_services();
         Some(Call::new(&engine, async move {
-            // The last releases may need credentials.
+            // Keep the services alive during the shutdown, since the last releases may need
+            // credentials.
             let _services = services;
             Ok(client.shutdown().await?.into())
         }))

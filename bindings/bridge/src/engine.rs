@@ -14,22 +14,24 @@ use crate::{
     service::{Provider, Service},
 };
 
-/// A running client of the library. Whatever has one of its handles also has a share of this, and
-/// drops that last.
+/// A running client of the library. Every value that has a handle of this client also keeps an
+/// `Arc<Engine>`, and drops the `Arc` last.
 #[derive(Debug)]
 pub(crate) struct Engine {
     client: tenure::Client,
     process: u32,
-    /// Declared after the client, so that it is dropped later.
+    /// The handle that is dropped last, since this field is declared after `client`.
     last: LastHandle,
 }
 
-/// Dropping the library's last handle waits up to 300 ms for releases to be written, and the host
-/// must not stand still meanwhile. So another thread drops this one.
+/// A handle of the client that is dropped on a background thread. Dropping the library's last
+/// handle waits up to 300 ms for releases to be written, and the host must not be blocked
+/// meanwhile.
 #[derive(Debug)]
 struct LastHandle {
     client: Option<tenure::Client>,
-    /// They outlive the client, whose end may still log events.
+    /// The engine's services for logging and credentials. They outlive the client, which may still
+    /// log events while it shuts down.
     services: Mutex<Vec<Arc<Service>>>,
 }
 
@@ -62,7 +64,8 @@ impl Engine {
         locked(&self.last.services).clone()
     }
 
-    /// Lets the host's threads end, although old guards may still refer to this engine.
+    /// Removes and returns the services, so that the host's threads for them can end although old
+    /// guards may still refer to this engine.
     pub(crate) fn take_services(&self) -> Vec<Arc<Service>> {
         mem::take(&mut locked(&self.last.services))
     }
@@ -72,9 +75,9 @@ impl Engine {
         _ = tenure::blocking::Client::from(self.client.clone()).shutdown();
     }
 
-    /// Whether a parent process has started it.
+    /// Whether this process is a forked child, and a parent process started the engine.
     pub(crate) fn is_inherited(&self) -> bool {
-        // The first test needs no system call.
+        // Check `is_running` first, since that needs no system call.
         !self.client.is_running() && self.process != process::id()
     }
 }
@@ -83,7 +86,7 @@ impl Drop for LastHandle {
     fn drop(&mut self) {
         if let Some(client) = self.client.take_if(|client| client.is_running()) {
             let both = (client, mem::take(&mut self.services));
-            // Without a thread, the handle is dropped here.
+            // If no thread can be spawned, the handle is dropped on this one.
             _ = thread::Builder::new().name("tenure-end".into()).spawn(move || drop(both));
         }
     }

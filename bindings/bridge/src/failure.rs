@@ -17,7 +17,8 @@ pub struct Failure {
     pub message: String,
     /// The name of the reason, if a lease was lost.
     pub reason: Option<&'static str>,
-    /// Whether the loss has refused a guarded call, which has then written nothing.
+    /// Whether a guarded call was refused because the lease was lost. Such a call has written
+    /// nothing.
     pub is_refusal: bool,
     /// The key on the servers and its holder, if a lock was busy.
     pub busy: Option<(Vec<u8>, String)>,
@@ -46,7 +47,8 @@ impl Failure {
         Self::new(ErrorKind::Unavailable, message)
     }
 
-    /// Why no majority would grant locks. It is bad input if the end of an outage would not help.
+    /// Returns the failure of a health check, or `None` if a majority of the servers would grant
+    /// locks. Its kind is `Invalid` if the end of an outage would not help.
     pub(crate) fn of_servers(reports: &[NodeReport]) -> Option<Self> {
         let troubles: Vec<_> = reports.iter().filter_map(|one| one.trouble.as_ref()).collect();
         let too_many = reports.len().div_ceil(2);
@@ -62,7 +64,8 @@ impl Failure {
         Some(Self::new(kind, texts.join("; ")))
     }
 
-    /// An error with this cause, which begins with the name of the bad argument.
+    /// Converts an error that bad input has caused. The message begins with the name of the bad
+    /// argument.
     fn of_input(cause: &ConfigError, error: impl Display) -> Self {
         match cause {
             ConfigError::Key(_) => Self::invalid("key", error),

@@ -14,7 +14,7 @@ use tenure::{
 
 use crate::{call::Call, engine::Engine, failure::Failure, process::locked};
 
-/// The words of one Redis command.
+/// One Redis command: its name, followed by its arguments.
 pub type Words = Vec<Vec<u8>>;
 
 /// A read or a commit that is ready to be sent.
@@ -38,18 +38,20 @@ impl RedisCall {
         self.call.request()
     }
 
-    /// How long to wait for an answer: for the first span, and from then on for the second.
+    /// Returns two consecutive timeouts for the answer. The second begins when the host runs again
+    /// after the first, so a host that was blocked can still read the answer.
     pub fn time_limits(&self) -> [Duration; 2] {
         self.call.time_limits()
     }
 
-    /// Waits for both on the engine's clock. Ends early, with `false`, if the client is closed.
+    /// Waits out both of the `time_limits` on the engine's clock. Ends early, with `false`, if the
+    /// client is closed.
     pub fn wait_for_limit(&self) -> Call<bool> {
         let call = Arc::clone(&self.call);
         Call::new(&self.engine, async move { Ok(call.wait_for_limit().await) })
     }
 
-    /// The error after both.
+    /// Returns the error to report if no answer has come within the `time_limits`.
     pub fn timed_out(&self) -> Failure {
         self.call.timed_out().into()
     }
@@ -60,18 +62,19 @@ impl RedisCall {
         Call::new(&self.engine, async move { Ok(call.committed(&reply).await?) })
     }
 
-    /// The call fails with the meaning of this error, unless the request must be sent again.
+    /// Interprets an error from the user's Redis client. The returned call succeeds if the request
+    /// must be sent again, and otherwise fails with the error to report.
     pub fn failed(&self, error: String) -> Call<()> {
         let call = Arc::clone(&self.call);
         Call::new(&self.engine, async move { Ok(call.failed(&error).await?) })
     }
 }
 
-/// The statements of one fence.
+/// The sequence of SQL statements that fences one transaction.
 #[derive(Debug)]
 pub struct SqlFence {
     steps: Mutex<guarded::SqlFence>,
-    /// Declared after the leases in `steps`, so that it is dropped later.
+    /// Keeps the engine alive. Declared after the leases in `steps`, so that it is dropped later.
     _engine: Arc<Engine>,
 }
 
@@ -103,8 +106,8 @@ impl SqlFence {
         Ok(locked(&self.steps).answered(first_value)?)
     }
 
-    /// Whether the fence goes on after the driver's error. If not, the host raises that error,
-    /// which its user's retry logic may know.
+    /// Returns whether the fence continues after this error of the SQL driver. If not, the host
+    /// raises the driver's error, which the user's retry logic may recognize.
     pub fn failed(&self, message: &str) -> Result<bool, Failure> {
         let judged = locked(&self.steps).failed(message);
         match judged {

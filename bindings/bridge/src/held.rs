@@ -21,9 +21,9 @@ use crate::{
 /// Leases with their guard. Dropping it releases them in the background.
 #[derive(Debug)]
 pub struct Held {
-    /// At least one.
+    /// The leases of the guard. There is at least one.
     leases: Vec<Lease>,
-    /// `None` once the caller has ended the hold.
+    /// The library's guard; `None` once the caller has ended the hold.
     guard: Mutex<Option<Guard>>,
     engine: Arc<Engine>,
 }
@@ -74,12 +74,12 @@ impl Held {
         self.leases.iter().map(Lease::valid_for).min().flatten()
     }
 
-    /// Reads the clock, and sends nothing.
+    /// Fails if any lease is lost. It reads the clock, and sends nothing.
     pub fn ensure_held(&self) -> Result<(), Failure> {
         Ok(self.leases.iter().try_for_each(Lease::ensure_held)?)
     }
 
-    /// The call fails when a lease is lost, and never succeeds.
+    /// Returns a call that fails as soon as any lease is lost, and never succeeds.
     pub fn lost(&self) -> Result<Call<()>, Failure> {
         self.ensure_held()?;
         let losses = self.leases.iter().cloned().map(|lease| {
@@ -114,13 +114,13 @@ impl Held {
         Ok(RedisCall::prepare(&self.engine, call))
     }
 
-    /// Reads over the engine's own connections.
+    /// Runs a guarded read over the engine's own connections.
     pub fn read_data(&self, command: Words) -> Result<Call<Reply>, Failure> {
         let leases = guarded::Leases::new(&self.guarding_leases()?);
         Ok(Call::new(&self.engine, async move { Ok(guarded::read_data(&leases, command).await?) }))
     }
 
-    /// The same for several commands, whose replies come as a list.
+    /// Runs several guarded reads over the engine's own connections. The replies come as a list.
     pub fn read_all_data(&self, commands: Vec<Words>) -> Result<Call<Reply>, Failure> {
         let leases = guarded::Leases::new(&self.guarding_leases()?);
         let read = async move { Ok(guarded::read_all_data(&leases, commands).await?) };
@@ -138,13 +138,14 @@ impl Held {
         SqlFence::new(&self.engine, &self.guarding_leases()?, dialect)
     }
 
-    /// The leases for a guarded call, which a forked child is refused.
+    /// Returns the leases for a guarded call. In a forked child, the call is refused.
     fn guarding_leases(&self) -> Result<Vec<Lease>, Failure> {
         self.ensure_not_inherited().map_err(|loss| Failure { is_refusal: true, ..loss })?;
         Ok(self.leases.clone())
     }
 
-    /// Asks the same for all leases at once. A loss is reported before any other failure.
+    /// Runs `ask` for all leases concurrently. A loss is reported in preference to any other
+    /// failure.
     fn for_each<F>(&self, ask: impl Fn(Lease) -> F) -> Result<Call<()>, Failure>
     where
         F: Future<Output = Result<(), Failure>> + Send + 'static,
@@ -163,7 +164,8 @@ impl Held {
     pub fn end(&self, ending: Ending) -> Result<Option<Call<()>>, Failure> {
         let Some(guard) = locked(&self.guard).take() else { return Ok(None) };
         if !self.engine.client().is_running() {
-            // The loss says more than that the client is closed.
+            // Report the loss of the lease, which tells the caller more than "the client is
+            // closed".
             self.ensure_held()?;
         }
         Ok(Some(Call::new(&self.engine, async move {
@@ -208,7 +210,7 @@ impl Held {
         }
     }
 
-    /// In a forked child, every inherited lease is lost.
+    /// Fails in a forked child, where every inherited lease counts as lost.
     fn ensure_not_inherited(&self) -> Result<(), Failure> {
         if self.engine.is_inherited() { self.ensure_held() } else { Ok(()) }
     }

@@ -1,4 +1,5 @@
-//! What ends together: the clients of a Python process, or those of one thread of Node.js.
+//! A group of clients that shut down together: those of a Python process, or of one thread of
+//! Node.js.
 
 use std::{
     collections::VecDeque,
@@ -13,7 +14,8 @@ use crate::{
     process::{PerProcess, locked},
 };
 
-/// Knows the engines that its end must shut down. In a forked child it has none.
+/// Tracks the engines to shut down when the Python process or the Node.js thread ends. In a forked
+/// child it starts empty.
 #[derive(Debug, Default)]
 pub struct Host {
     engines: PerProcess<Mutex<Vec<Weak<Engine>>>>,
@@ -28,11 +30,11 @@ impl Host {
         engines.push(Arc::downgrade(engine));
     }
 
-    /// Lets the leases of this hold outlive it.
+    /// Takes over the guard of `held`, so that its leases stay held after `held` is dropped.
     pub fn keep(&self, held: &Held) {
         let Some(held) = held.take_over() else { return };
         let mut kept = locked(self.kept.get());
-        // Looks at two earlier holds, so that those that have ended do not pile up.
+        // Check two earlier holds on each call, so that holds that have ended do not pile up.
         for _ in 0..2 {
             let earlier = kept.pop_front().filter(|held| held.valid_for().is_some());
             kept.extend(earlier);
@@ -40,8 +42,8 @@ impl Host {
         kept.push_back(held);
     }
 
-    /// Ends the waits of each client of these hosts, and then releases its leases. No code of their
-    /// programs may run any longer.
+    /// Shuts down all clients of these hosts: each ends its waits, and then releases its leases.
+    /// Call it only when the hosts' programs can run no more code.
     pub fn shut_down<'a>(hosts: impl IntoIterator<Item = &'a Self>) {
         let engines = hosts.into_iter().flat_map(Self::take_engines);
         let engines: Vec<_> = engines.filter_map(|engine| engine.upgrade()).collect();

@@ -2,7 +2,8 @@
 //! Nothing here knows of Python or Node.js.
 //!
 //! **The engine's thread never waits for the host.** Wakers, log events and metrics run on that
-//! thread, and no lease is renewed while it waits. So they only keep something, and ring a [`Bell`].
+//! thread, and no lease is renewed while it waits. So they only store their data, and notify the
+//! host through a [`Bell`].
 
 #![expect(
     missing_docs,

@@ -1,5 +1,5 @@
-//! Locks as settings, which become the library's handles anew for each call, since the engine is
-//! another one after a fork.
+//! Locks, stored as plain settings. Each call builds the library's handle anew, since a forked
+//! child has a different engine.
 
 use std::{
     future::poll_fn,
@@ -28,7 +28,7 @@ pub struct Lock {
     pub mode: Mode,
 }
 
-/// What a caller takes of a lock.
+/// How a caller holds a lock.
 #[derive(Clone, Debug)]
 pub enum Mode {
     Exclusive,
@@ -37,12 +37,12 @@ pub enum Mode {
         permits: u32,
         limit: u32,
     },
-    /// The leadership, with this value.
+    /// As the leader of an election, which publishes this value.
     Candidate(String),
 }
 
 impl Lock {
-    /// `None` waits as the options say.
+    /// Waits for the lock. If `wait` is `None`, the lock's options set the limit.
     pub fn acquire(&self, wait: Option<Wait>) -> Result<Call<Value>, Failure> {
         self.call(move |lock, engine| async move {
             let guard = match wait {
@@ -87,7 +87,8 @@ impl Lock {
         self.call(|lock, _| async move { Ok(records::inspection(&lock.inspect().await?)) })
     }
 
-    /// Returns a record with the member `held` if the job is due, and otherwise with `reason`.
+    /// Acquires the lock if its job is due in `period`. The result is a record with the member
+    /// `held` if the job is due, and otherwise with `reason`.
     pub fn once(&self, period: Period, wait: Duration) -> Result<Call<Value>, Failure> {
         self.call(move |lock, engine| async move {
             Ok(match lock.once_within(&period, wait).await? {
@@ -180,7 +181,7 @@ pub struct LockSet {
 }
 
 impl LockSet {
-    /// `None` waits as the options say.
+    /// Waits for all locks. If `wait` is `None`, the set's options set the limit.
     pub fn acquire(&self, wait: Option<Wait>) -> Result<Call<Value>, Failure> {
         let (set, engine) = self.handle()?;
         Ok(Call::new(&Arc::clone(&engine), async move {

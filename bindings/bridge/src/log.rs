@@ -29,7 +29,7 @@ pub type Entry = (u8, String, Value);
 #[derive(Debug)]
 pub struct Log {
     buffer: PerProcess<Mutex<Buffer>>,
-    /// Events below this level are not even formatted.
+    /// The lowest level to keep. Events below it are not even formatted.
     lowest: AtomicU8,
 }
 
@@ -45,11 +45,13 @@ impl Log {
         Arc::new(Self { buffer: PerProcess::new(), lowest: AtomicU8::new(lowest) })
     }
 
-    /// The log of all clients that have no subscriber of their own. It begins without a level.
+    /// Returns the log of all clients that have no subscriber of their own. It keeps no events
+    /// until `set_level` is called.
     pub fn global() -> &'static Arc<Self> {
         static GLOBAL: LazyLock<Arc<Log>> = LazyLock::new(|| {
             let log = Log::new(u8::MAX);
-            // Each binding has its own copy of `tracing`, so nothing else can have set one.
+            // Each binding has its own copy of `tracing`, so nothing else can have set a global
+            // subscriber.
             _ = tracing::dispatcher::set_global_default(log.subscriber());
             log
         });
@@ -112,7 +114,7 @@ fn level_of(metadata: &Metadata<'_>) -> u8 {
     }
 }
 
-/// Takes events, and no spans.
+/// A `tracing` subscriber that stores events in a `Log`, and ignores spans.
 struct Keeper(Arc<Log>);
 
 impl Subscriber for Keeper {
@@ -181,7 +183,8 @@ impl Visit for Text {
 
 const WARNING: u8 = 30;
 
-/// A few megabytes: the debug events of a few thousand holds, while the host is blocked.
+/// The most events that a log buffers. They take a few megabytes, and cover the debug events of a
+/// few thousand holds while the host is blocked.
 const MAX_ENTRIES: usize = 8_192;
 
 #[cfg(test)]

@@ -28,7 +28,8 @@ use crate::{
 /// has its increase, once. A histogram has times in seconds.
 pub type Entry = (String, Vec<(String, String)>, Vec<(f64, u64)>);
 
-/// A forked child begins with an empty table, so it does not repeat its parent's counts.
+/// The metrics of this process. A forked child begins with an empty table, so it does not repeat
+/// its parent's counts.
 static TABLE: PerProcess<Mutex<Table>> = PerProcess::new();
 
 /// Whether the bell has rung since the last [`take`].
@@ -40,7 +41,8 @@ struct Table {
     bell: Option<Arc<Bell>>,
 }
 
-/// Nothing is counted until [`set_enabled`] says so.
+/// Installs the global metrics recorder. Nothing is counted until [`set_enabled`] turns counting
+/// on.
 pub fn start() {
     set_enabled(false);
     // Each binding has its own copy of `metrics`, so only a second import finds a recorder.
@@ -52,7 +54,8 @@ pub(crate) fn prepare() {
     TABLE.get();
 }
 
-/// Rings the bell at the first count after each [`take`], and now if there have been counts.
+/// Sets the bell that tells the host of new metrics. It rings at the first count after each
+/// [`take`], and at once if there have been counts.
 pub fn announce_to(bell: Arc<Bell>) {
     let mut table = locked(TABLE.get());
     // A forked child has its parent's flag, but none of its counts.
@@ -71,7 +74,7 @@ fn announce() {
     }
 }
 
-/// What was counted since the last call.
+/// Removes and returns all that was counted since the last call.
 pub fn take() -> Vec<Entry> {
     IS_ANNOUNCED.store(false, Ordering::SeqCst);
     // A copy, so that the engine can go on counting.
@@ -87,9 +90,10 @@ pub fn take() -> Vec<Entry> {
 /// One metric with one set of labels.
 #[derive(Debug, Default)]
 struct Series {
-    /// `None` if nothing was counted. An increase of zero makes the host create the series.
+    /// A counter's increase since the last `take`; `None` if nothing was counted. An increase of
+    /// zero makes the host create the series.
     increase: Mutex<Option<u64>>,
-    /// By the time in nanoseconds, [`rounded_up`].
+    /// A histogram's observations, grouped by their time in nanoseconds, [`rounded_up`].
     times: Mutex<BTreeMap<u128, Times>>,
 }
 
@@ -108,7 +112,8 @@ impl Series {
         Arc::clone(table.series.entry(key.clone()).or_default())
     }
 
-    /// Similar times are replaced by their mean, which keeps their count and their sum.
+    /// Removes and returns the values, each with its number of repetitions. Similar times are
+    /// replaced by their mean, which preserves their count and their sum.
     fn take(&self) -> Vec<(f64, u64)> {
         if let Some(increase) = locked(&self.increase).take() {
             return vec![(increase as f64, 1)];
@@ -125,7 +130,7 @@ impl CounterFn for Series {
         announce();
     }
 
-    /// The library only increments.
+    /// Does nothing, since the library only increments counters.
     fn absolute(&self, _: u64) {}
 }
 
@@ -147,7 +152,8 @@ fn rounded_up(nanos: u128) -> u128 {
     nanos.next_multiple_of(10_u128.pow(digits.saturating_sub(1)))
 }
 
-/// Takes counters and histograms. The library has no gauges and no descriptions.
+/// The metrics recorder, which stores counters and histograms in `TABLE`. The library has no gauges
+/// and no descriptions.
 struct Keeper;
 
 impl Recorder for Keeper {

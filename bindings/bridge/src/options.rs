@@ -10,7 +10,7 @@ use crate::{failure::Failure, terms::Terms};
 /// The value of an option. The host has checked that it has the right type.
 #[derive(Debug)]
 pub enum Setting {
-    /// In the host's unit.
+    /// A duration, in the host language's unit of time.
     Time(f64),
     Flag(bool),
     Text(String),

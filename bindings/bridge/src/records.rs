@@ -71,12 +71,12 @@ pub(crate) fn past_run(run: &PastRun) -> Value {
     ])
 }
 
-/// The facts about a run that has just begun.
+/// Returns the members of the record for a job's run that has just begun.
 pub(crate) fn new_run(run: &PeriodRun) -> Vec<(&'static str, Value)> {
     vec![("attempt", run.attempt().into()), ("scheduled", run.scheduled().into())]
 }
 
-/// Why a job is not run: `done`, `running` or `failed`.
+/// Returns the record for a job that is skipped. `reason` is `done`, `running` or `failed`.
 pub(crate) fn skipped(reason: &str, holder: Option<String>, run: Option<&PastRun>) -> Value {
     Value::Record(vec![
         ("reason", reason.to_owned().into()),

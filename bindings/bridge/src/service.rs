@@ -18,26 +18,28 @@ use crate::{
     process::{PerProcess, locked},
 };
 
-/// The host's source of credentials. Only the host looks into it.
+/// The host's source of credentials. It is opaque here: only the host downcasts it.
 pub type Provider = Arc<dyn Any + Send + Sync>;
 
 type Answer = Result<Credentials, String>;
 
 static SERVICES: PerProcess<Mutex<Vec<Weak<Service>>>> = PerProcess::new();
 
-/// Saves each call a look at the list.
+/// Whether some service may have no thread assigned. While it is false, `unattended` skips the scan
+/// of `SERVICES`.
 static MAY_LACK_THREAD: AtomicBool = AtomicBool::new(false);
 
+/// Work that a thread of the host does for engines: taking log events, or fetching credentials.
 /// Only open engines own a service, so its thread ends with the last of them.
 #[derive(Debug)]
 pub struct Service {
-    /// `None` for the service that takes the events.
+    /// The source of credentials; `None` for the service that takes log events.
     pub provider: Option<Provider>,
     questions: Mutex<Vec<oneshot::Sender<Answer>>>,
-    /// Where its thread waits.
+    /// The bell that wakes the service's thread; `None` while no thread is assigned.
     bell: Mutex<Option<Arc<Bell>>>,
-    /// Until then, a new thread is not woken. If it waited for Python's GIL during a fork without
-    /// hooks, the child would hang.
+    /// Whether work has ever been announced. Until then, a newly assigned thread is not woken: if
+    /// it waited for Python's GIL during a fork that runs no hooks, the child would hang.
     has_had_work: AtomicBool,
     process: u32,
 }
@@ -70,7 +72,8 @@ impl Service {
         found
     }
 
-    /// Gives the work to the thread at this bell, or to none. An earlier thread wakes and ends.
+    /// Assigns the service to the thread that waits on `bell`, or to no thread. The previous thread
+    /// wakes and ends.
     pub fn assign(&self, bell: Option<Arc<Bell>>) {
         self.ring();
         *locked(&self.bell) = bell;
@@ -130,7 +133,8 @@ impl Service {
 impl Drop for Service {
     fn drop(&mut self) {
         if self.is_inherited() {
-            // Both would wake or close what belongs to the parent.
+            // In a forked child, dropping the senders or the bell would wake or close what belongs
+            // to the parent.
             mem::forget(mem::take(&mut self.questions));
             mem::forget(mem::take(&mut self.bell));
         }

@@ -8,7 +8,7 @@ use crate::failure::Failure;
 
 #[derive(Debug)]
 pub struct Terms {
-    /// The names that differ: the library's, and the host's.
+    /// The option names that differ, as pairs of the library's name and the host's.
     pub names: &'static [(&'static str, &'static str)],
     /// The unit of time, in the plural.
     pub unit: &'static str,
@@ -16,14 +16,15 @@ pub struct Terms {
 }
 
 impl Terms {
-    /// The time that an argument gives in the host's unit.
+    /// Converts an argument in the host's unit of time to a `Duration`.
     pub fn duration(&self, argument: &str, amount: f64) -> Result<Duration, Failure> {
         let why = |_| format!("{amount:?} {} are out of range", self.unit);
         let time = Duration::try_from_secs_f64(amount / self.units_per_second).map_err(why);
         time.map_err(|why| Failure::invalid(argument, why))
     }
 
-    /// The wait that the host gives. Infinity lifts the limit of a default.
+    /// Converts a wait limit in the host's unit of time. Infinity means no limit, and overrides a
+    /// default limit.
     pub fn wait(&self, amount: f64) -> Result<Wait, Failure> {
         if amount == f64::INFINITY {
             return Ok(Wait::Forever);
@@ -31,13 +32,14 @@ impl Terms {
         self.duration("wait", amount).map(Wait::Within)
     }
 
-    /// The library's name of an option.
+    /// Translates the host's name of an option to the library's.
     pub(crate) fn option<'a>(&self, name: &'a str) -> &'a str {
         let pair = self.names.iter().find(|(_, of_host)| *of_host == name);
         pair.map_or(name, |(ours, _)| ours)
     }
 
-    /// A message of the library, with the host's names of options. Text in quotes is the user's.
+    /// Rewrites a message of the library to use the host's names of options. Quoted text is the
+    /// user's, and stays unchanged.
     pub fn respell(&self, message: &str) -> String {
         let is_separator = |letter: char| !letter.is_alphanumeric() && letter != '_';
         let mut result = String::with_capacity(message.len());

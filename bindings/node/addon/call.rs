@@ -3,10 +3,11 @@
 use napi_derive::napi;
 use tenure_bridge::{self as bridge, Failure, Value};
 
-/// Its methods are in `results.rs`, since a result may be an object that starts further calls.
+/// A call as JavaScript sees it. Its methods are in `results.rs`, since a result may be an object
+/// that starts further calls.
 #[napi]
 pub struct Call {
-    /// `Ok(None)` if there is nothing to do.
+    /// The bridge's call, or the failure to create it; `Ok(None)` if there is nothing to do.
     pub(crate) begun: Result<Option<bridge::Call<Value>>, Failure>,
 }
 

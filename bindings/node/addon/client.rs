@@ -44,7 +44,7 @@ fn start(host: &Host, servers: ServerSettings, given: ClientSettings) -> Result<
         host: Arc::clone(&host.clients),
         builder,
         prefix: bytes(given.prefix),
-        // The function itself stays in JavaScript.
+        // The provider is only a placeholder: the user's function stays in JavaScript.
         provider: given.has_credentials.then(|| -> Provider { Arc::new(()) }),
         log: Arc::clone(&log),
     })?;

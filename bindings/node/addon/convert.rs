@@ -36,7 +36,7 @@ pub(crate) fn lock_options(given: Options) -> Result<LockOptions, Failure> {
     Ok(options)
 }
 
-/// `None` stands for no limit.
+/// Converts an optional time limit in milliseconds. `None` stands for no limit.
 pub(crate) fn limit(argument: &str, time: Option<f64>) -> Result<Option<Duration>, Failure> {
     time.map(|time| TERMS.duration(argument, time)).transpose()
 }

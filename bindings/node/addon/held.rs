@@ -130,7 +130,8 @@ impl Held {
     }
 }
 
-/// Replaces invalid UTF-8, as ioredis does. A string costs much less than a `Buffer`.
+/// Converts a reply, with its bytes decoded as text. Invalid UTF-8 is replaced, as in ioredis. A
+/// string costs much less than a `Buffer`.
 fn decoded(reply: Reply) -> Value {
     match reply {
         Reply::Bytes(bytes) => match String::from_utf8(bytes) {
@@ -142,7 +143,8 @@ fn decoded(reply: Reply) -> Value {
     }
 }
 
-/// This is exact, since fencing tokens are below 2^53.
+/// Returns the lease's fencing token as a JavaScript number. This is exact, since fencing tokens
+/// are below 2^53.
 fn fencing_token(lease: &Lease) -> f64 {
     lease.fencing_token().get() as f64
 }

@@ -16,19 +16,21 @@ use napi::{
 use napi_derive::napi;
 use tenure_bridge::{self as bridge, Bell, Log, locked};
 
-/// Those of all threads.
+/// The hosts of all JavaScript threads, which `at_exit` shuts down.
 static HOSTS: Mutex<Vec<Weak<bridge::Host>>> = Mutex::new(Vec::new());
 
-/// The shutdowns that have outlasted their workers.
+/// The shutdown threads that were still running when their JavaScript thread ended. `at_exit` joins
+/// them.
 static SLOW_SHUTDOWNS: Mutex<Vec<JoinHandle<()>>> = Mutex::new(Vec::new());
 
 /// How long the end of a thread waits for its releases. A server that works answers much sooner.
 const RELEASE_TIMEOUT: Duration = Duration::from_millis(1_500);
 
-/// Weak, so that it keeps the process alive only on request.
+/// The JavaScript callback through which the engines wake the event loop. It is weak, so it keeps
+/// the process alive only on request.
 type OnRing = ThreadsafeFunction<(), (), (), Status, false, true>;
 
-/// `None` while the bell is closed.
+/// The callback, shared with the engines' threads; `None` while the bell is closed.
 type SharedOnRing = Arc<Mutex<Option<OnRing>>>;
 
 #[napi]
@@ -36,7 +38,7 @@ pub struct Host {
     pub(crate) clients: Arc<bridge::Host>,
     bell: Arc<Bell>,
     on_ring: SharedOnRing,
-    /// Closes the bell at the thread's end.
+    /// The cleanup hook that closes the bell when the thread ends.
     closing: Option<CleanupEnvHook<SharedOnRing>>,
 }
 
@@ -69,7 +71,8 @@ impl Host {
         // run in reverse order, so this one comes first.
         let on_ring = Arc::clone(&self.on_ring);
         self.closing = Some(env.add_env_cleanup_hook(on_ring, |on_ring| close(&on_ring))?);
-        // A number from the time without a bell would suppress the next ring.
+        // Discard the calls that were woken while the bell was closed. They would suppress the next
+        // ring.
         self.bell.take_woken();
         Ok(())
     }
@@ -127,12 +130,13 @@ fn close(on_ring: &SharedOnRing) {
     locked(on_ring).take();
 }
 
-/// Does what is needed once, whichever thread loads the addon first.
+/// Sets up logging, metrics and the exit handler, once per process, whichever thread loads the
+/// addon first.
 pub(crate) fn prepare_process() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
-        // Without a global subscriber, `tracing` may disable an event for all clients, once a client
-        // without a subscriber has emitted it.
+        // Without a global subscriber, `tracing` may disable an event for all clients, once a
+        // client without a subscriber has emitted that event.
         Log::global();
         bridge::metrics::start();
         #[expect(unsafe_code, reason = "only C's handlers run after all `exit` listeners")]
@@ -144,13 +148,14 @@ pub(crate) fn prepare_process() {
     });
 }
 
-/// `process.exit` and uncaught errors run no cleanup hook of the main thread.
+/// Shuts down the clients of all threads at the process's exit. This is needed since `process.exit`
+/// and uncaught errors run no cleanup hook of the main thread.
 extern "C" fn at_exit() {
     let hosts: Vec<_> = locked(&HOSTS).iter().filter_map(Weak::upgrade).collect();
     bridge::Host::shut_down(hosts.iter().map(Arc::as_ref));
     let slow = mem::take(&mut *locked(&SLOW_SHUTDOWNS));
     for shutdown in slow {
-        // A panic there has been reported already.
+        // A panic in that thread has been reported already.
         _ = shutdown.join();
     }
 }

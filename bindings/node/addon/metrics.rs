@@ -14,10 +14,11 @@ pub struct Metric {
     pub values: Vec<Vec<f64>>,
 }
 
-/// How many threads have a hook.
+/// The number of JavaScript threads that have a metrics hook.
 static HOOKS: Mutex<usize> = Mutex::new(0);
 
-/// A thread has got a hook, or has removed it. The counting goes on while any thread has one.
+/// Records that a thread has set or removed its metrics hook. Metrics are counted while any thread
+/// has a hook.
 #[napi]
 pub fn set_metrics_enabled(is_enabled: bool) {
     prepare_process();

@@ -23,7 +23,8 @@ pub struct Failure {
 impl From<bridge::Failure> for Failure {
     fn from(failure: bridge::Failure) -> Self {
         let bridge::Failure { kind, mut message, reason, is_refusal, busy } = failure;
-        // That message names no option, but it has the holder's label, without quotes.
+        // A busy lock's message names no option. It has the holder's label without quotes, which
+        // `respell` could alter.
         if kind != ErrorKind::Busy {
             message = TERMS.respell(&message);
         }
@@ -32,7 +33,7 @@ impl From<bridge::Failure> for Failure {
     }
 }
 
-/// Becomes `{ value }` or `{ failure }`.
+/// A result, which JavaScript receives as `{ value }` or `{ failure }`.
 pub type Outcome<T> = Either<Success<T>, Failed>;
 
 #[napi(object, object_from_js = false)]

@@ -6,7 +6,8 @@ use tenure::options::TlsOptions;
 use tenure::options::{ClientBuilder, Credentials};
 use tenure_bridge::Failure;
 
-/// It has secrets, so it has no `Debug`.
+/// A client's address, login and TLS settings. It contains secrets, so it does not implement
+/// `Debug`.
 #[napi(object)]
 pub struct ServerSettings {
     pub address: String,
@@ -18,7 +19,7 @@ pub struct ServerSettings {
     pub tls: Option<TlsSettings>,
 }
 
-/// Certificates and keys are in the PEM format.
+/// A client's TLS settings. Certificates and keys are in the PEM format.
 #[napi(object)]
 pub struct TlsSettings {
     pub ca: Option<String>,
@@ -26,7 +27,7 @@ pub struct TlsSettings {
     pub key: Option<String>,
     pub servername: Option<String>,
     pub reject_unauthorized: Option<bool>,
-    /// What Node.js trusts by default.
+    /// The certificate authorities that Node.js trusts by default.
     pub additional_authorities: Option<String>,
 }
 

@@ -10,7 +10,7 @@ export function text(name: string, value: unknown): string {
   if (typeof value !== "string") {
     throw wrongType(name, "a string", value);
   }
-  // All of them would be encoded alike, so different keys would become one.
+  // All lone surrogates would be encoded alike, so different keys would become one.
   if (/\p{Surrogate}/u.test(value)) {
     throw invalid(name, "it has a lone surrogate, which UTF-8 cannot encode");
   }
@@ -44,7 +44,7 @@ export function time(name: string, value: unknown): number {
   return value;
 }
 
-/** A time limit. `Infinity` means that there is none. */
+/** Checks a time limit. Returns `undefined`, for no limit, if it is missing or `Infinity`. */
 export function limit(name: string, value: unknown): number | undefined {
   if (value === undefined || value === Infinity) {
     return undefined;
@@ -52,7 +52,10 @@ export function limit(name: string, value: unknown): number | undefined {
   return time(name, value);
 }
 
-/** A limit on a wait. A deadline that has passed gives a negative time, which leaves one attempt. */
+/**
+ * Checks the limit of a wait. A negative time, as from a deadline that has passed, becomes 0, which
+ * allows one attempt.
+ */
 export function wait(name: string, value: unknown): number {
   if (value === Infinity) {
     return value;
@@ -87,7 +90,7 @@ export function abortSignal(name: string, value: unknown): AbortSignal | undefin
   return value as AbortSignal;
 }
 
-/** Refuses other names, so that a misspelt limit is not ignored. */
+/** Checks that `given` has no options but `names`, so that a misspelt limit is not ignored. */
 export function onlyOptions(given: unknown, names: readonly string[]): Record<string, unknown> {
   if (given === undefined) {
     return {};

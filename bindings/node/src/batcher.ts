@@ -18,8 +18,9 @@ export interface BatcherOptions {
 }
 
 /**
- * A batch has failed, perhaps over another order. This order may have been stored, unless the batch
- * failed before its work began. All callers of the batch see the same `cause`, so do not change it.
+ * The error of an order whose batch has failed, perhaps because of another order. This order may
+ * have been stored, unless the batch failed before its work began. All callers of the batch see the
+ * same `cause`, so do not change it.
  */
 export class BatchError extends Error {
   override name = "BatchError";
@@ -35,12 +36,15 @@ type Work<Key, Order, Result> = (
 interface Call<Key, Order, Result> {
   readonly id: string;
   readonly order: Order;
-  /** On the clock of `performance.now`. */
+  /** When the call stops waiting for the lock, on the clock of `performance.now`. */
   readonly deadline: number;
   readonly resolve: (result: Result) => void;
   readonly reject: (error: unknown) => void;
   batch?: Batch<Key, Order, Result>;
-  /** Its first batch needs none: that began no later than the call, so the lock ends it in time. */
+  /**
+   * Withdraws a postponed call at its deadline. A call needs no timer in its first batch, which
+   * began no later than the call, so the lock's own wait ends in time.
+   */
   timer?: NodeJS.Timeout;
   /** Whether the call's previous batch ended with `unavailable`. */
   wasUnavailable?: boolean;
@@ -53,12 +57,15 @@ interface Batch<Key, Order, Result> {
   readonly cancellation: AbortController;
 }
 
-/** The same in the clients of all languages. */
+/** The default of `maxSize`, which is the same in the clients of all languages. */
 const DEFAULT_MAX_SIZE = 100;
 /** The longest delay of `setTimeout`. */
 const MAX_WAIT = 2 ** 31 - 1;
 
-/** From the work, any other code would wrongly tell a caller that its order was not run. */
+/**
+ * The error codes that callers see unchanged once the work has their order. Any other code would
+ * wrongly tell a caller that its order was not run.
+ */
 const CODES_FROM_WORK: ErrorCode[] = ["lost", "unavailable"];
 const CODES_FROM_LOCK: ErrorCode[] = [...CODES_FROM_WORK, "busy", "invalid", "closed"];
 
@@ -68,7 +75,10 @@ const PERHAPS_STORED =
 /** How the message of a `BatchError` ends, if the work has not got the order. */
 const NOT_RUN = "this order was not run; see the cause";
 
-/** Created at load, since even the constructor may be called within a request. */
+/**
+ * The async context in which batches run, which belongs to no request. It is created at load, since
+ * even the constructor may be called within a request.
+ */
 const neutralContext = new AsyncResource("TenureBatch");
 
 /**
@@ -125,7 +135,7 @@ export class Batcher<Key extends string | number, Order, Result> {
     order: Order,
     options?: { signal?: AbortSignal | null | undefined },
   ): Promise<Result> {
-    // Objects are compared by identity, so each order would get a batch of its own.
+    // An object as a key would be compared by identity, so each order would get a batch of its own.
     if (typeof key !== "string" && typeof key !== "number") {
       throw wrongType("key", "a string or a number", key);
     }
@@ -166,7 +176,7 @@ export class Batcher<Key extends string | number, Order, Result> {
     return batch;
   }
 
-  /** Moves a call to the next batch. At its deadline, it gets the error that has sent it there. */
+  /** Moves a call to the next batch. If its deadline passes first, it is rejected with `error`. */
   #postpone(key: Key, call: Call<Key, Order, Result>, error: Error): void {
     const left = call.deadline - performance.now();
     if (left <= 0) {
@@ -237,7 +247,7 @@ export class Batcher<Key extends string | number, Order, Result> {
     const queue = this.#queues.get(batch.key) ?? [];
     const position = queue.indexOf(batch);
     if (position !== -1) {
-      // In place, since thousands of batches can fail together.
+      // Splice instead of copying the queue, since thousands of batches can fail together.
       queue.splice(position, 1);
     }
     if (queue.length === 0) {
@@ -281,7 +291,7 @@ export class Batcher<Key extends string | number, Order, Result> {
       if (typeOf(results) !== "Map") {
         throw wrongType("the work's result", "a Map from IDs to results", results);
       }
-      // The work may reuse its map before the release has ended.
+      // Copy the results, since the work may reuse its map before the release has ended.
       const answered = taken.filter(({ id }) => results.has(id));
       return new Map(answered.map(({ id }) => [id, results.get(id) as Result]));
     };
@@ -303,8 +313,9 @@ export class Batcher<Key extends string | number, Order, Result> {
       }
       for (const call of this.#seal(batch)) {
         const own = ownError(error, CODES_FROM_LOCK, NOT_RUN);
-        // One batch may be older than the call, and time out first. If the next one is unavailable
-        // too, the lock has given up early, and joining again would spin.
+        // A batch may be older than the call and time out first, so the call joins the next one. If
+        // two batches in a row are unavailable, the lock has given up early, and joining again
+        // would spin.
         if (hasCode(error, "busy") || (hasCode(error, "unavailable") && !call.wasUnavailable)) {
           this.#postpone(batch.key, call, own);
         } else {
@@ -317,18 +328,21 @@ export class Batcher<Key extends string | number, Order, Result> {
 
 function checkedLock(lock: Lock | undefined): Lock {
   if (typeof lock?.run !== "function") {
-    // If it comes from an async function, its rejection must not end the process.
+    // If `lockOf` is async, `lock` is a promise, whose rejection must not end the process.
     Promise.resolve(lock).catch(() => undefined);
     throw wrongType("the result of lockOf", "a lock", lock);
   }
   return lock;
 }
 
-/** A new error for one caller: with the same code if that is listed, or else a `BatchError`. */
+/**
+ * Returns a new error for one caller: a `TenureError` if the code of `cause` is in `codes`, and
+ * otherwise a `BatchError`.
+ */
 function ownError(cause: unknown, codes: ErrorCode[], outcome: string): Error {
   if (cause instanceof TenureError && codes.includes(cause.code)) {
     return Object.assign(new TenureError(cause.code, cause.message, { cause }), cause);
   }
-  // Without the cause's text, which may describe another customer's order.
+  // Leave out the cause's text, which may describe another customer's order.
   return new BatchError(`the batch failed, and ${outcome}`, { cause });
 }

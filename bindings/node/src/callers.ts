@@ -1,4 +1,5 @@
-// The waiters and holders of one client, for its close.
+// Tracks the waiters and holders of one client, so that closing it can end the waits and await the
+// holders.
 
 import { onAbort } from "./abort.js";
 import { errorOf, type Outcome, TenureError } from "./errors.js";
@@ -9,10 +10,13 @@ import { begin, nextTurn } from "./thread.js";
 export class Callers {
   /** The `keyPrefix` of a copied Redis client, which each lease gets for its data. */
   dataPrefix: Key | undefined;
-  /** The client's weak listener. It lives here, since a program may keep only the client's locks. */
+  /**
+   * Keeps the client's weakly registered listener alive. It is stored here, since a program may
+   * keep only the client's locks.
+   */
   listener: (() => void) | undefined;
   #isClosed = false;
-  /** Each function ends one wait. */
+  /** One function for each pending wait, which interrupts that wait. */
   readonly #waits = new Set<() => void>();
   readonly #leases = new Set<Lease>();
   #onLastEnd: (() => void) | undefined;
@@ -24,8 +28,8 @@ export class Callers {
   }
 
   /**
-   * Waits for the grant of a call; `null` if a single attempt has none. `callersKey` translates
-   * the key that the servers call busy.
+   * Awaits an acquisition and returns its lease, or `null` if a single attempt got none.
+   * `callersKey` maps a busy lock's key on the servers to the key that the caller gave.
    */
   async grant(
     call: Call<Held | null>,
@@ -40,7 +44,7 @@ export class Callers {
     }
     const outcome = await this.#wait(call, signal);
     if (!outcome || this.#isClosed || signal?.aborted) {
-      // The grant was already on its way to the caller.
+      // Release a grant that was already on its way to the caller.
       if (outcome && !outcome.failure) {
         outcome.value?.abandon();
       }
@@ -62,7 +66,7 @@ export class Callers {
     return lease;
   }
 
-  /** Gives no outcome if the signal or the close has cancelled the call. */
+  /** Awaits the call's outcome; `undefined` if the signal or a close has cancelled the call. */
   #wait<T>(call: Call<T>, signal: AbortSignal | undefined): Promise<Outcome<T> | undefined> {
     return new Promise((resolve) => {
       const end = (outcome?: Outcome<T>): void => {

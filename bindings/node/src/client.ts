@@ -64,7 +64,7 @@ export class Client {
   readonly #prefix: native.Key;
   readonly #defaults: native.Options;
   readonly #callers = new Callers();
-  /** The bell rings with it for events and credentials. */
+  /** The ID by which the engine wakes this client, for events and requests for credentials. */
   readonly #number: number;
   readonly #callCallbacks: () => void;
   #closing: Promise<void> | undefined;
@@ -108,7 +108,7 @@ export class Client {
       this.#callers.listener = listener;
       thread.listenWeakly(this.#number, listener);
     }
-    // The bell may have been closed when the first events came.
+    // Fetch the first events, which may have come before this thread could be woken.
     void Promise.resolve().then(this.#callCallbacks);
   }
 
@@ -207,7 +207,7 @@ function optionalCallback(name: string, value: unknown): Callback | undefined {
   return value === undefined ? undefined : check.callback(name, value);
 }
 
-/** Returns a function that does what the engine is waiting for. */
+/** Returns a function that answers a pending request for credentials, and delivers events. */
 function callbacks(
   client: native.Client,
   provider: Callback | undefined,

@@ -12,7 +12,7 @@ export interface Credentials {
   lifetime?: number | undefined;
 }
 
-/** The engine gives up on a question after this time, and later asks again. */
+/** The time after which the engine gives up on a request for credentials. It asks again later. */
 const PATIENCE_MS = 10_000;
 
 /**
@@ -20,7 +20,8 @@ const PATIENCE_MS = 10_000;
  * @internal
  */
 export function answerer(client: native.Client, provider: () => unknown): () => void {
-  // When the open call began. One that never settles must not keep out all later ones.
+  // When the pending call of `provider` began. A call that never settles must not block all later
+  // ones.
   let askedAt: number | undefined;
   return () => {
     const now = performance.now();
@@ -40,13 +41,13 @@ export function answerer(client: native.Client, provider: () => unknown): () => 
   };
 }
 
-/** Gives the credentials, or why there are none. */
+/** Calls `provider`. Returns the credentials, or a text that says why there are none. */
 async function ask(provider: () => unknown): Promise<Credentials | string> {
   let result: unknown;
   try {
     result = await provider();
   } catch (error) {
-    // Its message may contain a secret.
+    // Report only the error's type, since its message may contain a secret.
     const kind = error instanceof Error ? error.name : typeOf(error);
     return `the function \`credentials\` threw ${kind}`;
   }

@@ -83,7 +83,7 @@ export interface FullGuardData extends GuardData {
 /** @internal */
 export class Data implements FullGuardData {
   readonly #lease: Lease;
-  /** Set while a commit is under way. It never rejects. */
+  /** The latest commit, while it is under way. This promise never rejects. */
   #lastCommit: Promise<unknown> | undefined;
 
   constructor(lease: Lease) {
@@ -137,7 +137,10 @@ export class Data implements FullGuardData {
     this.#valueOf(outcome);
   }
 
-  /** Users of a Redis client expect that no call overtakes a write, even without an `await`. */
+  /**
+   * Runs the call after the pending commits. Users of a Redis client expect that no call overtakes
+   * a write, even without an `await`.
+   */
   #afterCommits<T>(call: Call<T>): Promise<Outcome<T>> {
     return this.#lastCommit ? this.#lastCommit.then(() => outcomeOf(call)) : outcomeOf(call);
   }
@@ -151,7 +154,8 @@ export class Data implements FullGuardData {
     if (error.code === "lost") {
       this.#lease.hasReportedLoss = true;
     } else if (error.code === "unavailable" && loss) {
-      // A disposal that threw the loss would hide the unknown outcome in a SuppressedError.
+      // Report the loss as the cause. If the guard's disposal threw it later, a SuppressedError
+      // would hide the unknown outcome.
       error.cause = loss;
       this.#lease.hasReportedLoss = true;
     }
@@ -165,7 +169,10 @@ function refuseSurplus(surplus: unknown[]): void {
   }
 }
 
-/** Under Jest, an array of the addon is no instance of the caller's `Array`. */
+/**
+ * Copies the arrays of a reply into the caller's realm. Under Jest, an array from the addon is no
+ * instance of the caller's `Array`.
+ */
 function inThisRealm(reply: unknown): unknown {
   return Array.isArray(reply) ? Array.from(reply).map(inThisRealm) : reply;
 }

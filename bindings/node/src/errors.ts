@@ -16,7 +16,7 @@ export interface Failure {
   code: ErrorCode;
   message: string;
   reason?: LossReason;
-  /** Whether a loss has refused a guarded call, which has then written nothing. */
+  /** Whether a guarded call was refused because the lease was lost, and so wrote nothing. */
   isRefusal: boolean;
   /** For a busy lock, its key on the servers and its holder. */
   key?: Uint8Array;
@@ -27,8 +27,8 @@ export interface Failure {
 export type Outcome<T> = { failure: Failure } | { failure?: undefined; value: T };
 
 /**
- * What a caught error has for its code. In a union by code, the default of a `switch` over all codes
- * would have no type left.
+ * The properties that depend on a caught error's code. They are not a union by code, since the
+ * `default` of a `switch` over all codes would then have no type left.
  */
 interface Details {
   key: string | Uint8Array;
@@ -61,12 +61,15 @@ export class TenureError extends Error {
     this.code = code;
   }
 
-  /** Also true for an error from another copy of this module, as after Jest has reset modules. */
+  /**
+   * Implements `instanceof`. It also accepts an error from another copy of this module, as after
+   * Jest has reset modules.
+   */
   static override [Symbol.hasInstance]<C extends ErrorClass>(
     this: C,
     value: Known,
   ): value is InstanceType<C>;
-  /** Check the `code` of a caught error before you use one of its details. */
+  /** The overload for caught errors. Check the error's `code` before you use one of its details. */
   static override [Symbol.hasInstance]<C extends ErrorClass>(
     this: C,
     value: unknown,
@@ -116,7 +119,8 @@ export function invalid(name: string, why: string): TenureError {
 }
 
 /**
- * Names only the value's type, since the value may be a password or a token.
+ * Returns the `TypeError` for an argument of the wrong type. It names only the value's type, since
+ * the value may be a password or a token.
  * @internal
  */
 export function wrongType(
@@ -130,7 +134,8 @@ export function wrongType(
 }
 
 /**
- * Such as `Object`, `AbortSignal` or `number`. Unlike `instanceof`, it works across realms.
+ * Returns the name of the value's type, such as `Object`, `AbortSignal` or `number`. Unlike
+ * `instanceof`, it works across realms.
  * @internal
  */
 export function typeOf(value: unknown): string {

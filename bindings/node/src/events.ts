@@ -8,18 +8,18 @@ import type * as native from "./native.js";
 
 export type EventLevel = "debug" | "info" | "warn" | "error";
 
-/** Something for a log. */
+/** A log event of a client, as `onEvent` receives it. */
 export interface ClientEvent {
   level: EventLevel;
   /** What has happened, such as `lost`. */
   name: string;
   /** The name and all fields, in one line. */
   message: string;
-  /** Such as `key`, `reason` and `fencing_token`. */
+  /** The event's details, such as `key`, `reason` and `fencing_token`. */
   fields: Record<string, string | number>;
 }
 
-/** The addon numbers them in tens, from 10. */
+/** The levels in ascending order. The addon numbers them 10, 20, 30 and 40. */
 const LEVELS: readonly EventLevel[] = ["debug", "info", "warn", "error"];
 
 /** @internal */
@@ -60,7 +60,10 @@ export function defaultOnEvent(): (event: ClientEvent) => void {
   };
 }
 
-/** A faulty logger must neither end the process nor fail `close`. */
+/**
+ * Calls `onEvent`, and turns its failure into a warning: a faulty logger must neither end the
+ * process nor fail `close`.
+ */
 async function pass(event: ClientEvent, onEvent: (event: ClientEvent) => unknown): Promise<void> {
   try {
     await onEvent(event);

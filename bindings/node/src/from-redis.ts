@@ -21,8 +21,8 @@ const OF_NODE_REDIS = [
 const EXPECTED = "a client of ioredis or node-redis, or the options of one";
 
 /**
- * The arguments of a client that reaches the same keys as the same user. The caller's `own` options
- * replace the copied ones.
+ * Returns the arguments for a `Client` that reaches the same keys as `redis`, with the same login.
+ * The caller's `own` options replace the copied ones.
  * @internal
  */
 export function settingsOfRedis(
@@ -61,7 +61,10 @@ export function settingsOfRedis(
   return { address, options, keyPrefix };
 }
 
-/** node-redis 4 and 5 keep the unknown option. A client that applies it has `_keyPrefix`. */
+/**
+ * Whether this is a node-redis client that applies no `keyPrefix`. Versions 4 and 5 keep the option
+ * without knowing it. A client that applies it has `_keyPrefix`.
+ */
 function ignoresKeyPrefix(redis: unknown): boolean {
   const client = fields(redis);
   return typeof client.isOpen === "boolean" && !isSet(fields(client._self)._keyPrefix);
@@ -74,20 +77,26 @@ function throwRefusal(options: Fields): void {
   }
 }
 
-/** The caller's login replaces the copied one, also if it is of another kind. */
+/**
+ * Removes the parts of the copied login that the caller's `own` options replace, even with another
+ * kind of login.
+ */
 function withoutReplaced(copied: RedisSettings, own: Fields): RedisSettings {
   if ((own.credentials ?? own.password ?? own.passwordFile) !== undefined) {
     delete copied.options.credentials;
     delete copied.options.password;
   }
-  // A function that remains returns the user too.
+  // A copied `credentials` function that remains also supplies the user name.
   if ((own.credentials ?? own.username ?? copied.options.credentials) !== undefined) {
     delete copied.options.username;
   }
   return copied;
 }
 
-/** Each address gets its server's login. All else must be the same for all. */
+/**
+ * Merges the settings of several servers into those of a quorum. Each address gets its server's
+ * login. All other settings must be equal.
+ */
 function ofQuorum(servers: RedisSettings[]): RedisSettings {
   const prefixes = servers.map(({ options }) =>
     Buffer.from(key("keyPrefix", options.prefix ?? "")),
@@ -127,7 +136,7 @@ function ofOne(redis: unknown): RedisSettings {
   return ofOptions(given);
 }
 
-/** A mock has an address too, where a real server may listen. */
+/** Throws for a mock client. A mock has an address too, where a real server may listen. */
 function refuseMock(isReal: boolean): void {
   if (!isReal) {
     throw invalid(
@@ -174,7 +183,7 @@ function ofOptions(options: Fields): RedisSettings {
   return ofIoredis(options);
 }
 
-/** Under Jest, there is more than one `Object.prototype`. */
+/** Whether the value is a plain object, even under Jest, which has several `Object.prototype`s. */
 function isPlain(value: object): boolean {
   const prototype: unknown = Object.getPrototypeOf(value);
   return prototype === null || Object.getPrototypeOf(prototype) === null;

@@ -10,7 +10,10 @@ import { fence, type RunSql, type SqlConnection, type SqlDialect } from "./sql-d
 import { finish } from "./thread.js";
 import { commit, read, type RedisClient } from "./user-client.js";
 
-/** A collected guard releases nothing, since the work that it protects may still run. */
+/**
+ * Warns when a guard is garbage-collected without a release. The lock stays held, since the work
+ * that it protects may still run.
+ */
 const dropped = new FinalizationRegistry((lease: Lease) => {
   if (lease.loss()) {
     return;
@@ -26,7 +29,7 @@ const dropped = new FinalizationRegistry((lease: Lease) => {
 
 /** What the guards of a lock and of a set have in common. */
 export abstract class BaseGuard {
-  /** Releases at the end of `await using`. It repeats no loss that was thrown before. */
+  /** Releases at the end of `await using`. It does not throw a loss that was already thrown. */
   declare [Symbol.asyncDispose]: () => Promise<void>;
   /** Releases in the background at the end of `using`, and reports nothing. */
   declare [Symbol.dispose]: () => void;
@@ -66,7 +69,8 @@ export abstract class BaseGuard {
   }
 
   /**
-   * Call it before each step that needs the lock. It reads a clock, and sends nothing.
+   * Throws unless the lease is valid. Call it before each step that needs the lock. It reads a
+   * clock, and sends nothing.
    * @throws {TenureError} `lost` if the lease has ended.
    */
   ensureHeld(): void {
@@ -107,7 +111,7 @@ export abstract class BaseGuard {
     return (this.#data ??= new Data(this.#lease));
   }
 
-  /** A program may keep a value of its own under this name, as an ordinary property. */
+  /** Lets a program store a value of its own as `guard.data`, as an ordinary property. */
   set data(value: GuardData) {
     const property = { value, writable: true, enumerable: true, configurable: true };
     Object.defineProperty(this, "data", property);
@@ -151,7 +155,7 @@ export abstract class BaseGuard {
 export class Guard extends BaseGuard {
   /** The key of the lock, without the client's prefix. */
   readonly key: string | Uint8Array;
-  /** Larger than that of every earlier holder. Let the resource refuse smaller ones. */
+  /** The fencing token, which exceeds all earlier ones. Let the resource refuse smaller ones. */
   readonly fencingToken: number;
   readonly #lease: Lease;
 
@@ -168,7 +172,7 @@ export class Guard extends BaseGuard {
     return this.#lease.held.token();
   }
 
-  /** For permits of a semaphore, their numbers from 0, which no other holder has. */
+  /** The indices of this holder's semaphore permits, from 0. No other holder has them. */
   get slots(): number[] {
     return [...this.#lease.held.slots()];
   }

@@ -15,7 +15,7 @@ const RELEASED: Failure = {
 
 export class Lease {
   readonly held: Held;
-  /** Put before the keys of `guard.data`. */
+  /** The prefix for the keys that `guard.data` reads and writes. */
   readonly dataPrefix: Key | undefined;
   /** Whether the holder has been given the loss, so that a disposal need not repeat it. */
   hasReportedLoss = false;
@@ -25,7 +25,7 @@ export class Lease {
   #loss: TenureError | undefined;
   #releasing: Promise<unknown> | undefined;
   #signal: AbortSignal | undefined;
-  /** Calls the listeners in the asynchronous context of the holder that has asked for the signal. */
+  /** Aborts the signal, in the async context of the holder that asked for the signal. */
   #abort: ((loss: TenureError) => void) | undefined;
   #stopWatching: (() => void) | undefined;
 
@@ -36,7 +36,10 @@ export class Lease {
     this.#onEnd = onEnd;
   }
 
-  /** Asks the engine, since a blocked or thawed event loop has had no news. */
+  /**
+   * Returns the error if the lease has ended. It asks the engine, since an event loop that was
+   * blocked or frozen has received no notification.
+   */
   loss(): TenureError | undefined {
     if (!this.#loss) {
       const failure = this.#isOpen ? this.held.loss() : RELEASED;
@@ -56,7 +59,10 @@ export class Lease {
     this.#abort?.(this.#loss);
   }
 
-  /** Notices a loss without being asked. That costs a call, which most holds do not need. */
+  /**
+   * Subscribes to the loss of the lease, so that it is noticed without a call of `loss`. This costs
+   * a call into the addon, which most holds do not need.
+   */
   watch(): void {
     if (this.#stopWatching || !this.#isOpen || this.loss()) {
       return;
@@ -76,7 +82,7 @@ export class Lease {
     }
   }
 
-  /** Awaits a call that may fail with the loss. */
+  /** Awaits a call. If it fails with `lost`, records that the holder has been told of the loss. */
   async reporting<T>(call: Promise<T>): Promise<T> {
     try {
       return await call;
@@ -109,7 +115,10 @@ export class Lease {
     return this.#signal;
   }
 
-  /** So a signal that is kept in a variable notices a loss within a synchronous loop, too. */
+  /**
+   * Makes the signal's members check the lease on each access, so that a signal kept in a variable
+   * notices a loss even within a synchronous loop.
+   */
   #letAskEngine(signal: AbortSignal): void {
     const prototype = Object.getPrototypeOf(signal) as AbortSignal;
     const read = (name: keyof AbortSignal): unknown => {
@@ -119,7 +128,7 @@ export class Lease {
     };
     const reason = (): unknown => {
       const loss = read("reason");
-      // `fetch` and others read it in order to throw it.
+      // `fetch` and others read `reason` in order to throw it, so the loss counts as reported.
       this.hasReportedLoss ||= loss !== undefined;
       return loss;
     };
@@ -130,7 +139,7 @@ export class Lease {
     });
   }
 
-  /** A second call only waits for the first. */
+  /** Releases the lease, and throws if it was lost. A second call only waits for the first. */
   async release(): Promise<void> {
     if (!this.#isOpen) {
       await this.#releasing;
@@ -161,7 +170,8 @@ export class Lease {
   #close(): void {
     this.#isOpen = false;
     this.#stopWatching?.();
-    // An error takes long to build, and only a signal needs it now.
+    // Abort the signal, if there is one. Otherwise the error, which is slow to build, is not needed
+    // yet.
     if (this.#signal) {
       this.loss();
     }

@@ -19,7 +19,7 @@ export interface WaitOptions {
   signal?: AbortSignal | undefined;
 }
 
-/** What the methods take. As in `fetch`, a `signal` may be `null`. */
+/** `WaitOptions` as the methods accept them. As in `fetch`, `signal` may be `null`. */
 type WaitArguments = Omit<WaitOptions, "signal"> & { signal?: AbortSignal | null | undefined };
 
 const WAIT_OPTIONS = ["wait", "signal"];
@@ -87,7 +87,7 @@ export abstract class BaseLock<G extends BaseGuard> {
     const signal = abortSignal("signal", given.signal);
     const longest = given.wait === undefined ? undefined : wait("wait", given.wait);
     const guard = await this.grant(this.#native.acquire(longest), signal);
-    // Only a single attempt has no guard.
+    // `grant` gives `null` only for a single attempt, and never for `acquire`.
     return guard as G;
   }
 
@@ -167,7 +167,7 @@ export class Lock extends BaseLock<Guard> {
 export class LockSet extends BaseLock<SetGuard> {
   /** The keys, without the client's prefix. */
   readonly keys: readonly (string | Uint8Array)[];
-  /** The same keys on the servers. */
+  /** Each of `keys` as the servers know it, with the prefix, in hexadecimal. */
   readonly #onServers: string[];
 
   /** @internal */
@@ -213,7 +213,7 @@ export class Semaphore {
     return this.permits(1);
   }
 
-  /** So many permits, which are acquired together. */
+  /** Returns a lock that acquires this many permits together. */
   permits(permits: number): Lock {
     const lock = this.#native.permits(count("permits", permits), this.limit);
     return new Lock(this.#callers, lock, this.key);
@@ -241,12 +241,15 @@ function refuseLazy(workOrResult: unknown): void {
   }
 }
 
-/** RxJS and its relatives have this method, under a symbol if a polyfill has defined one. */
+/**
+ * Whether the value is a lazy Observable. RxJS and its relatives mark one with the method
+ * `@@observable`, under a symbol if a polyfill has defined one.
+ */
 function isObservable(value: unknown): boolean {
   if (typeof value !== "object" || value === null) {
     return false;
   }
-  // Subjects, stores and actors have it too, but a subscription to them starts no work.
+  // Subjects, stores and actors have that method too, but a subscription to them starts no work.
   if (["next", "getState", "getSnapshot"].some((method) => method in value)) {
     return false;
   }

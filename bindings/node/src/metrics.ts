@@ -20,7 +20,7 @@ interface Reporter {
   stop(): void;
 }
 
-/** In milliseconds. */
+/** The time between two reports, in milliseconds. */
 const INTERVAL = 1000;
 
 /**

@@ -1,16 +1,16 @@
 // The types of the addon, whose source is in ../addon. Times are in milliseconds.
 //
-// Under Jest, the addon's objects belong to another realm than the caller's. So it throws no errors
-// of its own, and whatever a user gets is built in JavaScript.
+// Under Jest, the addon's objects belong to another realm than the caller's. So the addon throws no
+// errors of its own, and whatever a user gets is built in JavaScript.
 
 import type { Failure, Outcome } from "./errors.js";
 import type { ServerSettings } from "./servers.js";
 
 /** A request, which begins at its first poll. Bad input is the outcome of that poll. */
 export interface Call<T> {
-  /** Returns `null` if the host's bell will ring with this number. */
+  /** Returns `null` while pending. Poll again once `host.takeWoken()` has returned `number`. */
   poll(host: Host, number: number): Outcome<T> | null;
-  /** A waiter leaves its queue, and a grant that has just arrived is released. */
+  /** Cancels the call. A waiter leaves its queue, and a grant that has just arrived is released. */
   cancel(): void;
 }
 
@@ -26,7 +26,7 @@ export interface Addon {
   takeMetrics(): Metric[];
 }
 
-/** What was counted since the last `takeMetrics`. */
+/** The values of one metric and one set of labels, since the last `takeMetrics`. */
 export interface Metric {
   name: string;
   labels: [name: string, value: string][];
@@ -36,20 +36,23 @@ export interface Metric {
 
 /** The clients of one JavaScript thread. */
 export interface Host {
-  /** Calls `onRing` in the event loop whenever there are woken numbers. */
+  /**
+   * Opens the bell, through which the engines wake this thread: `onRing` is called in the event
+   * loop whenever `takeWoken` has IDs to return.
+   */
   openBell(onRing: () => void): void;
   closeBell(): void;
-  /** Whether the open bell keeps the process alive. */
+  /** Sets whether the callback of `openBell` keeps the process alive. */
   keepAlive(isAlive: boolean): void;
   takeWoken(): number[];
 }
 
 export interface ClientSettings {
   prefix: Key;
-  /** The lowest level of the events to keep, from 10 (debug) to 40 (error). None by default. */
+  /** The lowest level of the events to keep, from 10 (debug) to 40 (error). */
   eventLevel: number;
   hasCredentials: boolean;
-  /** The bell rings with this number for events and for questions about credentials. */
+  /** The ID that `Host.takeWoken` returns when this client has events, or needs credentials. */
   number: number;
 }
 
@@ -66,13 +69,13 @@ export interface Client {
 }
 
 export interface LockSet {
-  /** Without a `wait`, that of the options applies. */
+  /** Waits for the lock or locks. If `wait` is `undefined`, the option `wait` applies. */
   acquire(wait: number | undefined): Call<Held>;
   tryAcquire(): Call<Held | null>;
 }
 
 export interface Lock extends LockSet {
-  /** So many permits of the semaphore at this key. */
+  /** Returns a lock that acquires `permits` permits of the semaphore at this key. */
   permits(permits: number, limit: number): Lock;
   available(limit: number): Call<number>;
   resume(token: string): Call<Held | null>;
@@ -82,15 +85,15 @@ export interface Lock extends LockSet {
 
 /** One lease, or those of a set. Its garbage collection releases them. */
 export interface Held {
-  /** These two have an entry for each key of the caller, in that order. */
+  /** `keys` and `fencingTokens` have an entry for each of the caller's keys, in that order. */
   keys(): Uint8Array[];
   fencingTokens(): number[];
-  /** These three describe the first lease. */
+  /** `fencingToken`, `token` and `slots` describe the first lease. */
   fencingToken(): number;
   token(): string;
   slots(): number[];
   validFor(): number | null;
-  /** Reads the clock, and sends nothing. */
+  /** Returns the failure if any lease is lost. It reads the clock, and sends nothing. */
   loss(): Failure | null;
   /** Fails when a lease ends, and never succeeds. */
   lost(): Call<null>;
@@ -101,7 +104,10 @@ export interface Held {
   detach(): Outcome<string>;
   read(command: Key[]): Call<RedisCall>;
   commit(commands: Key[][]): Call<RedisCall>;
-  /** These two use the engine's own connections. They copy their arguments at once. */
+  /**
+   * `readData`, `readAllData` and `commitData` use the engine's own connections. They copy their
+   * arguments at once.
+   */
   readData(command: Key[], wantsBytes: boolean): Call<unknown>;
   readAllData(commands: Key[][], wantsBytes: boolean): Call<unknown>;
   commitData(commands: Key[][]): Call<null>;
@@ -112,19 +118,22 @@ export interface Held {
 export interface RedisCall {
   /** The command to send: `EVALSHA` or `EVAL`, the script, the number of keys, keys and arguments. */
   request(): Buffer[];
-  /** How long to wait for an answer, in milliseconds: for the first, and from then on for the second. */
+  /** Returns two timeouts for the answer, in milliseconds, which run one after the other. */
   timeLimits(): [number, number];
-  /** Waits for both on the engine's clock. Ends early, with `false`, if the client is closed. */
+  /** Waits out both `timeLimits` on the engine's clock. Gives `false` early on a closed client. */
   waitForLimit(): Call<boolean>;
-  /** The error after both. */
+  /** Returns the failure to report if no answer has come within the `timeLimits`. */
   timedOut(): Outcome<null>;
   /** Judges the reply to a commit, and waits for the replicas. */
   committed(reply: Key): Call<null>;
-  /** Fails with the meaning of this error, unless the request must be sent again. */
+  /**
+   * Interprets an error from the user's Redis client. Succeeds if the request must be sent again,
+   * and otherwise fails with the error to report.
+   */
   failed(error: string): Call<null>;
 }
 
-/** The statements of one fence. */
+/** The sequence of SQL statements that fences one transaction. */
 export interface SqlFence {
   /** The statement to run next; `null` once the transaction is fenced. */
   statement(): string | null;
@@ -136,7 +145,7 @@ export interface SqlFence {
 export interface Event {
   level: number;
   text: string;
-  /** `event` is the text without the other fields. */
+  /** The event's fields. The field `event` has the message alone, without the other fields. */
   fields: Record<string, string | number>;
 }
 

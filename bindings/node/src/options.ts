@@ -21,11 +21,11 @@ export interface LockOptions {
   /** The lock's label `class` in metrics. Name a kind of lock, and not a key. */
   class?: string | undefined;
   /**
-   * Whether other lock libraries use the key, and so need turns. tenure cannot see them poll, so by
-   * default a busy queue gives one turn in 20 s.
+   * Whether other lock libraries use the key, and so need turns between tenure's waiters. tenure
+   * cannot see them poll, so by default a busy queue gives them one turn in 20 s.
    */
   otherLibraries?: boolean | undefined;
-  /** A grant that has less than this left is undone. */
+  /** The least validity that a new lease must have. A grant with less time left is undone. */
   minValidity?: number | undefined;
   /** How long each server may take to answer an attempt. */
   nodeLimit?: number | undefined;
@@ -39,7 +39,7 @@ export interface LockOptions {
   repair?: boolean | undefined;
 }
 
-/** Returns `undefined` for the engine's default. */
+/** Checks the value of one option. Returns `undefined` if the engine's default applies. */
 type Check = (name: string, value: unknown) => Options[string] | undefined;
 
 const CHECKS = Object.entries<Check>({
@@ -63,7 +63,7 @@ const CHECKS = Object.entries<Check>({
 export const LOCK_OPTIONS: readonly string[] = CHECKS.map(([name]) => name);
 
 /**
- * The defaults, with the options that `given` replaces.
+ * Returns the defaults, overridden by the options in `given`, which it checks.
  * @internal
  */
 export function lockOptions(defaults: Options, given: Record<string, unknown>): Options {

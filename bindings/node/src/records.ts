@@ -10,21 +10,24 @@ export interface Server {
   trouble: string | null;
 }
 
-/** The state of a lock at one moment. It is for people: only acquiring is safe. */
+/** The state of a lock at one moment, for display. To act safely, acquire the lock. */
 export interface Inspection {
   isHeld: boolean;
   /** The holder's label; `shared` for the holders of permits, and `null` if the lock is free. */
   holder: string | null;
-  /** When the key expires unless it is renewed; `null` if it has no TTL. */
+  /** The time until the key expires, unless it is renewed; `null` if it has no TTL. */
   ttlLeft: number | null;
   /** How long the holder has had the lock, if that is known. */
   heldFor: number | null;
-  /** That of the last grant, while the servers remember it. */
+  /** The fencing token of the last grant, while the servers remember it. */
   lastFencingToken: number | null;
   permitsInUse: number;
   /** The first hundred holders of permits. */
   permitHolders: { holder: string; permits: number; ttlLeft: number }[];
-  /** The waiters on the server, without most of a client's crowd; `null` for a quorum. */
+  /**
+   * The number of waiters in the server's queue, where a client with over eight callers has only a
+   * few; `null` for a quorum.
+   */
   waiting: number | null;
   /** The first hundred waiters, in order. */
   waiters: { holder: string; waitingFor: number | null }[];

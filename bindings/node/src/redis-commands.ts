@@ -44,7 +44,10 @@ export function wordsOf(name: string, command: unknown, example = WRITE_EXAMPLE)
   return Array.from(command).map((word: unknown, index) => wordOf(name, index, word));
 }
 
-/** Refuses what a Redis client would store as "", "NaN" or "[object Object]". */
+/**
+ * Converts one argument of a command. Refuses what a Redis client would store as "", "NaN" or
+ * "[object Object]".
+ */
 function wordOf(command: string, index: number, word: unknown): Key {
   if (typeof word === "string" || isUint8Array(word)) {
     return word;
@@ -61,7 +64,8 @@ function wordOf(command: string, index: number, word: unknown): Key {
 }
 
 /**
- * The engine must see the key that the server will see, to check its slot.
+ * Puts `keyPrefix` before the command's key. The engine must see the key that the server will see,
+ * to check its cluster slot.
  * @internal
  */
 export function prefixed(words: Key[], keyPrefix: Key | undefined): Key[] {

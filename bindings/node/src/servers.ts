@@ -42,7 +42,7 @@ export interface ServerOptions {
   /** The password on the sentinels. */
   sentinelPassword?: string | undefined;
   /**
-   * As `?replicas=N` in the address: so many replicas must have each grant and commit. Count all
+   * How many replicas must have each grant and commit, like `?replicas=N` in the address. Count all
    * replicas of a primary, or a failover can promote one that lacks them.
    */
   replicas?: number | undefined;
@@ -50,7 +50,7 @@ export interface ServerOptions {
   tls?: TlsOptions | undefined;
 }
 
-/** What the addon gets. @internal */
+/** The checked address, login and TLS settings, as the addon takes them. @internal */
 export interface ServerSettings extends Omit<ServerOptions, "replicas" | "tls"> {
   address: string;
   tls: TlsSettings;
@@ -80,7 +80,10 @@ export const SERVER_OPTIONS = [
 /** @internal */
 export const TLS_OPTIONS = ["ca", "cert", "key", "servername", "rejectUnauthorized"];
 
-/** The library reads the address. This only spares the others the cost of Node's certificates. */
+/**
+ * Matches addresses that may use TLS. The library does the real parsing; this test only spares
+ * other addresses the cost of loading Node's certificates.
+ */
 const MAY_HAVE_TLS = /(rediss|valkeys)[a-z+-]*:\/\/|[?&](ssl|tls)=/i;
 
 /** @internal */
@@ -120,7 +123,7 @@ function addressOf(given: unknown): string {
   return text("address", given);
 }
 
-/** The library checks the number. A store has no replicas, as it has no login. */
+/** Adds `replicas=N` to the address, except for a store, which has none. The library checks N. */
 function withReplicas(address: string, replicas: unknown): string {
   if (replicas !== undefined && typeof replicas !== "number") {
     throw wrongType("replicas", "a number", replicas);
@@ -131,7 +134,7 @@ function withReplicas(address: string, replicas: unknown): string {
   return `${address}${address.includes("?") ? "&" : "?"}replicas=${String(replicas)}`;
 }
 
-/** Without its scheme, an address would count as a part of the one before it. */
+/** Joins addresses with commas. One without a scheme would count as part of the previous one. */
 function joined(addresses: string[]): string {
   const lacksScheme = addresses.some((one) => !one.includes("://") && one !== "local:");
   if (addresses.length > 1 && lacksScheme) {
@@ -190,13 +193,16 @@ function authoritiesOfNode(): string {
   return certificates.join("\n");
 }
 
-/** Before version 22.15, Node.js does not say what it has read from this file. */
+/**
+ * Reads the certificates in `NODE_EXTRA_CA_CERTS`. Before version 22.15, Node.js does not expose
+ * what it has read from that file.
+ */
 function extraAuthorities(): string {
   const path = process.env.NODE_EXTRA_CA_CERTS;
   try {
     return path ? readFileSync(path, "utf8") : "";
   } catch {
-    // Node.js has warned of it, and also goes on without the file.
+    // Node.js has already warned about the unreadable file, and also goes on without it.
     return "";
   }
 }

@@ -52,7 +52,7 @@ export async function fence(held: Held, db: unknown, given: unknown): Promise<vo
   }
 }
 
-/** The first value of the first row. The engine refuses a wrong guess. */
+/** Guesses the first value of a result's first row. The engine refuses a wrong guess. */
 function firstValue(result: unknown): number | undefined {
   let value = result;
   for (let depth = 0; depth < MAX_DEPTH && typeof value === "object" && value !== null; depth++) {
@@ -133,7 +133,7 @@ function overPg(client: Pg): Driver {
 }
 
 interface Mysql2 {
-  /** Only a connection with callbacks has it. */
+  /** Returns the promise API. Only a connection with callbacks has this method. */
   promise?(): Mysql2;
   query(query: object): Promise<unknown>;
 }

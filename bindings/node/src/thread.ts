@@ -8,16 +8,22 @@ import type { Call, Host } from "./native.js";
 
 interface Thread {
   host: Host;
-  /** By the number with which the bell rings for them. */
+  /** The functions to call when an engine wakes this thread, by their ID in `Host.takeWoken`. */
   listeners: Map<number, () => void>;
   lastNumber: number;
-  /** The open clients and the listeners. Without any, Jest would report the bell as open. */
+  /**
+   * The number of open clients and listeners. At zero, the bell (the addon's wake-up callback) is
+   * closed, since Jest would report it as an open handle.
+   */
   bellUsers: number;
-  /** The reasons to keep the process alive. */
+  /** The number of pending operations that keep the process alive. */
   awaited: number;
 }
 
-/** A value for this thread. The addon keeps it, since the addon outlives a reset of modules. */
+/**
+ * Returns this thread's value of that name, and makes it at first use. It is stored on the addon,
+ * which outlives a reset of modules.
+ */
 export function perThread<T>(name: string, make: () => T): T {
   const values = addon() as unknown as Record<symbol, T | undefined>;
   return (values[Symbol.for(`tenure.${name}`)] ??= make());
@@ -43,7 +49,8 @@ export function host(): Host {
 export function useBell(): void {
   const state = thread();
   if (state.bellUsers === 0) {
-    // Node.js serves up to 1000 rings in a row, which would starve timers and sockets.
+    // Defer to the next turn: Node.js serves up to 1000 wake-ups in a row, which would starve
+    // timers and sockets.
     state.host.openBell(() => void nextTurn().then(callListeners));
   }
   state.bellUsers += 1;
@@ -64,7 +71,7 @@ function callListeners(): void {
   }
 }
 
-/** Keeps the process alive until `letExit`. The bell must be in use. */
+/** Keeps the process alive until the matching `letExit`. A call of `useBell` must be in effect. */
 export function keepAlive(): void {
   const state = thread();
   if (state.awaited === 0) {
@@ -81,7 +88,7 @@ export function letExit(): void {
   }
 }
 
-/** A number for the bell that no listener has. */
+/** Returns a wake-up ID that no listener has. */
 export function newNumber(): number {
   const state = thread();
   do {
@@ -90,13 +97,16 @@ export function newNumber(): number {
   return state.lastNumber;
 }
 
-/** The listener runs in the asynchronous context of whoever has opened the bell. */
+/**
+ * Calls `listener` whenever an engine wakes the ID `number`. It runs in the async context of the
+ * `useBell` call that opened the bell.
+ */
 export function listen(number: number, listener: () => void): void {
   useBell();
   thread().listeners.set(number, listener);
 }
 
-/** Runs the function that ends the listening of a collected listener. */
+/** Unregisters a listener of `listenWeakly` once it has been garbage-collected. */
 const collected = new FinalizationRegistry((stop: () => void) => {
   stop();
 });
@@ -107,14 +117,14 @@ export function listenWeakly(number: number, listener: () => void): void {
   const forward = (): void => reference.deref()?.();
   listen(number, forward);
   collected.register(listener, () => {
-    // After `stopListening`, another listener may have got the number.
+    // After `stopListening`, another listener may have got this ID.
     if (thread().listeners.get(number) === forward) {
       stopListening(number);
     }
   });
 }
 
-/** Returns whether there was a listener. */
+/** Removes the listener with this ID. Returns whether there was one. */
 export function stopListening(number: number): boolean {
   const hasListened = thread().listeners.delete(number);
   if (hasListened) {
@@ -164,7 +174,10 @@ export function begin<T>(
   };
 }
 
-/** Fake timers replace `setImmediate`, perhaps before this module is loaded, but not this method. */
+/**
+ * Resolves in the next turn of the event loop. Fake timers replace `setImmediate`, perhaps before
+ * this module is loaded, but not `scheduler.yield`.
+ */
 export function nextTurn(): Promise<void> {
   return scheduler.yield();
 }
@@ -173,7 +186,10 @@ export function outcomeOf<T>(call: Call<T>): Promise<Outcome<T>> {
   return new Promise((resolve) => begin(call, true, resolve));
 }
 
-/** The call's value. An error is built after the `await`, so that its stack shows the caller. */
+/**
+ * Runs the call and returns its value. An error is built after the `await`, so that its stack shows
+ * the caller.
+ */
 export async function finish<T>(call: Call<T>): Promise<T> {
   return valueOf(await outcomeOf(call));
 }

@@ -63,10 +63,13 @@ async function run(call: RedisCall, connection: Connection): Promise<unknown> {
 const NO_ANSWER = Symbol("no answer");
 const CLOSED = Symbol("closed");
 
-/** With a longer delay, a timer fires at once. */
+/** The longest delay of `setTimeout`. With a longer one, a timer fires at once. */
 const MAX_DELAY = 2 ** 31 - 1;
 
-/** The limit runs on the engine's clock, which fake timers do not move. */
+/**
+ * Awaits `answer`, or returns `NO_ANSWER` after the call's time limit. The limit runs on the
+ * engine's clock, which fake timers do not move.
+ */
 async function inTime(call: RedisCall, answer: Promise<unknown>): Promise<unknown> {
   let stopWaiting: (() => void) | undefined;
   let timer: ReturnType<typeof setTimeout> | undefined;
@@ -79,7 +82,7 @@ async function inTime(call: RedisCall, answer: Promise<unknown>): Promise<unknow
     if (reply !== CLOSED) {
       return reply;
     }
-    // A closed client has no clock, but its call must still end.
+    // A closed client's engine times nothing, but the call must still end, so fall back on a timer.
     const [first, last] = call.timeLimits();
     const silence = new Promise((resolve) => {
       timer = setTimeout(resolve, Math.min(first + last, MAX_DELAY), NO_ANSWER);
@@ -100,7 +103,7 @@ function lineOf(error: unknown): string {
   return error.message || error.constructor.name;
 }
 
-/** `method` is the guard's method that was given the client. */
+/** Adapts the user's Redis client. `method` names the guard's method, for an error message. */
 function connectionOf(redis: unknown, method: "read" | "commit", wantsBytes: boolean): Connection {
   if (has(redis, "isPipeline") || has(redis, "execAsPipeline")) {
     const advice = "pass the client itself";
@@ -148,7 +151,7 @@ function overIoredis(redis: Ioredis, wantsBytes: boolean): Connection {
 }
 
 interface NodeRedis {
-  /** Only here do all four kinds of client show their `keyPrefix`. */
+  /** The only member through which all four kinds of node-redis client expose their `keyPrefix`. */
   _self?: { _keyPrefix?: Key };
   options?: { legacyMode?: boolean };
   sendCommand(...parameters: unknown[]): Promise<unknown>;

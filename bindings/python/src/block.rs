@@ -1,9 +1,11 @@
-//! Ties a hold to a `with` statement, so that no exception of a signal handler can part them.
+//! Ties a hold to a `with` statement, so that the lock is released even if a signal handler raises
+//! an exception.
 //!
-//! Python may raise such an exception before the first line of any function, so `__enter__` is
-//! native. `__exit__` must wait, which only Python code may do. But the statement looks it up
-//! before it calls `__enter__`, and drops it at its end, whether or not it has run. So the bound
-//! `__exit__` carries a [`Scope`], which releases what is still held then.
+//! Python may raise a signal handler's exception before the first line of any function, so
+//! `__enter__` is native. `__exit__` must wait, which only Python code may do. But the `with`
+//! statement looks `__exit__` up before it calls `__enter__`, and drops the bound method at its
+//! end, whether or not that method has run. So the bound `__exit__` carries a [`Scope`], which
+//! releases what is still held then.
 
 use pyo3::{
     intern,
@@ -60,7 +62,8 @@ impl AsyncBlock {
     }
 }
 
-/// The decorator of `__exit__`, which then gets the number of its block as `block`.
+/// A descriptor that decorates `__exit__`. Each lookup returns a bound method that carries a
+/// `Scope`, and that passes the ID of its `with` block as the keyword `block`.
 #[pyclass(frozen, module = "tenure._native")]
 pub(crate) struct Exit {
     function: Py<PyAny>,
@@ -85,7 +88,8 @@ impl Exit {
         let keywords = PyDict::new(py);
         keywords.set_item(intern!(py, "block"), block)?;
         let bound = self.partial.call(py, (&self.function, guard), Some(&keywords))?;
-        // Not an argument, which a traceback would keep alive.
+        // The scope is an attribute and not an argument, since a traceback would keep an argument
+        // alive.
         bound.setattr(py, intern!(py, "scope"), Scope { held, block })?;
         Ok(bound)
     }
@@ -95,7 +99,8 @@ impl Exit {
 #[pyclass(frozen, module = "tenure._native")]
 pub(crate) struct Scope {
     held: Py<Held>,
-    /// If set, only when that block was entered, and is the last to end.
+    /// The ID of a `with` block. If set, the hold is released only if that block was entered, and
+    /// is the last to end.
     block: Option<u64>,
 }
 

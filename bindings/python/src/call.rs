@@ -1,4 +1,4 @@
-//! Calls, and the bells that say when to poll them.
+//! Calls, and the bells (sockets) through which the engine tells Python to poll them.
 
 use std::{io::Write as _, sync::Arc, time::Instant};
 
@@ -42,7 +42,8 @@ fn adopt(socket: RawSocket) -> std::net::TcpStream {
     unsafe { std::os::windows::io::FromRawSocket::from_raw_socket(socket) }
 }
 
-/// Its methods are in `results.rs`, since a result may be an object that starts further calls.
+/// A call as Python sees it. Its methods are in `results.rs`, since a result may be an object that
+/// starts further calls.
 #[pyclass(frozen, module = "tenure._native")]
 pub(crate) struct Call(pub(crate) bridge::Call<Value>);
 

@@ -8,7 +8,8 @@ use pyo3::{exceptions::PyRuntimeError, ffi, prelude::*, types::PyDict};
 use tenure::error::ErrorKind;
 use tenure_bridge::Failure;
 
-/// The module with the exception classes, and their key in the state of an interpreter.
+/// The name of the module with the exception classes. It is also their key in an interpreter's
+/// state.
 const ERRORS: &str = "tenure._errors";
 
 pub(crate) type Result<T> = std::result::Result<T, Raised>;

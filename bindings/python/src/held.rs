@@ -48,7 +48,8 @@ impl Held {
         !locked(&self.blocks).is_empty()
     }
 
-    /// Ends a block, unless it is the last one, which must end the hold instead.
+    /// Ends a nested `with` block, and returns whether it did. The last open block is left alone,
+    /// since it must end the hold instead.
     fn leave_nested(&self, block: Option<u64>) -> bool {
         locked(&self.blocks).leave_nested(block)
     }
@@ -137,7 +138,8 @@ impl Held {
     }
 }
 
-/// Not a `__del__` in Python, which would swallow the exception of a signal handler.
+/// Warns about a guard that is dropped without a release, and keeps its lock held. A `__del__` in
+/// Python would swallow the exception of a signal handler.
 impl Drop for Held {
     fn drop(&mut self) {
         if !self.is_open() || self.is_in_block() || self.valid_for().is_none() {
@@ -145,7 +147,8 @@ impl Drop for Held {
         }
         Python::try_attach(|py| {
             // An exception drops only the values of the statement that it aborts, since its
-            // traceback keeps all variables. So this guard was still on its way to the caller.
+            // traceback keeps all variables. So this guard never reached the caller, and its lock
+            // can be released.
             if PyErr::occurred(py) {
                 return;
             }

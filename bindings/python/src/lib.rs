@@ -53,7 +53,7 @@ fn _native(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_function(wrap_pyfunction!(take_metrics, module)?)?;
     module.add("FENCE_TABLE", tenure::fence::FENCE_TABLE)?;
     module.add("VERSION", env!("CARGO_PKG_VERSION"))?;
-    // Both exist from now on, so no fork can interrupt their creation.
+    // Create the host and the global log now, so that no fork can interrupt their creation.
     LazyLock::force(&HOST);
     Log::global();
     metrics::start();
@@ -66,8 +66,8 @@ fn _native(module: &Bound<'_, PyModule>) -> PyResult<()> {
     Ok(())
 }
 
-/// Runs after the interpreter has ended. During `atexit`, daemon threads still work under their
-/// locks.
+/// Shuts down all clients after the interpreter has ended. Python's `atexit` would be too early,
+/// since daemon threads still work under their locks then.
 extern "C" fn at_exit() {
     Host::shut_down([&**HOST]);
 }

@@ -1,12 +1,15 @@
 //! Tells which `with` block of a hold is the last to end.
 
-/// The open `with` blocks of one hold. Each lookup of `__exit__` has a number.
+/// The open `with` blocks of one hold. A block is identified by a serial number, which it gets when
+/// its `with` statement looks up `__exit__`.
 #[derive(Default)]
 pub(crate) struct Blocks {
     lookups: u64,
-    /// The latest lookup, until a block takes it or its result is dropped.
+    /// The ID of the latest lookup of `__exit__`, until a block is entered with it or the bound
+    /// method is dropped.
     unclaimed: Option<u64>,
-    /// `None` for a block without a lookup, such as that of an `ExitStack`.
+    /// The IDs of the open blocks; `None` for a block without a lookup, such as that of an
+    /// `ExitStack`.
     open: Vec<Option<u64>>,
 }
 
@@ -29,7 +32,8 @@ impl Blocks {
         self.open.push(self.unclaimed.take());
     }
 
-    /// Returns whether the last block has ended with this lookup.
+    /// Forgets a lookup whose bound `__exit__` has been dropped. Returns whether this ended the
+    /// last open block.
     pub(crate) fn forget(&mut self, lookup: u64) -> bool {
         self.unclaimed.take_if(|latest| *latest == lookup);
         self.remove(Some(lookup)) && self.is_empty()

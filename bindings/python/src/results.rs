@@ -18,7 +18,8 @@ use crate::{
 
 #[pymethods]
 impl Call {
-    /// The result in a tuple; `None` if the bell will ring.
+    /// Returns the result in a 1-tuple, or `None` while the call is pending. `bell` rings when the
+    /// call should be polled again.
     #[pyo3(signature = (bell, number = None))]
     fn poll(&self, bell: &Bell, number: Option<u64>) -> Result<Option<(Plain,)>> {
         match self.0.poll(&bell.0.waker(number)) {
@@ -32,7 +33,7 @@ impl Call {
     }
 }
 
-/// A value on its way to Python.
+/// A bridge `Value` that converts into a Python object.
 pub(crate) struct Plain(pub(crate) Value);
 
 impl<'py> IntoPyObject<'py> for Plain {

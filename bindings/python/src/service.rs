@@ -1,4 +1,4 @@
-//! What the threads for events and credentials call.
+//! The interface for the Python threads that forward log events and fetch credentials.
 
 use std::sync::{Arc, Weak};
 

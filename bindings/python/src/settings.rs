@@ -15,7 +15,8 @@ use crate::{
     terms::{TERMS, duration},
 };
 
-/// The addresses in our form, with the password file and absolute paths. Reads no file.
+/// Returns the addresses in tenure's own syntax, with the password file added and all paths
+/// absolute. Reads no file.
 #[pyfunction]
 pub(crate) fn absolute(addresses: &str, password_file: Option<&str>) -> String {
     let mut builder = tenure::Client::builder().address(addresses);

@@ -61,7 +61,11 @@ class Options(TypedDict, total=False):
 
 
 class OptionsWithWait(Options, total=False):
-    """`Options` lacks ``wait``, since programs pass those to `locked` beside its own ``wait``."""
+    """`Options` with ``wait``.
+
+    `Options` itself lacks ``wait``, since programs pass `Options` to `locked`, which has a ``wait``
+    parameter of its own.
+    """
 
     wait: Seconds | None
 
@@ -78,21 +82,21 @@ def seconds(name: str, value: object) -> float:
         value = value.total_seconds()
     if isinstance(value, bool) or not isinstance(value, int | float):
         raise wrong_type(name, "a number of seconds or a timedelta", value)
-    # Also false for NaN.
+    # NaN fails this range check too.
     if not 0 <= value < 2**63:
         raise Invalid(f"{name}: it must be a finite time of zero or more seconds")
     return float(value)
 
 
 def limit(name: str, value: object) -> float | None:
-    """A time limit; ``None`` and infinity mean that there is none."""
+    """Checks a time limit. ``None`` and infinity both give ``None``, for no limit."""
     if value is None or value == math.inf:
         return None
     return seconds(name, value)
 
 
 def wait(name: str, value: object) -> float | None:
-    """A limit on a wait; ``None`` leaves the default, and infinity lifts it."""
+    """Checks a wait's limit. ``None`` keeps the default, and infinity means no limit."""
     return math.inf if value == math.inf else limit(name, value)
 
 
@@ -113,7 +117,7 @@ def whole(name: str, value: object, least: int = 0, most: int = _MAX_COUNT) -> i
 def text(name: str, value: object) -> str:
     if not isinstance(value, str):
         raise wrong_type(name, "a str", value)
-    # Without a UnicodeEncodeError, which would keep the text.
+    # Detect surrogates without a UnicodeEncodeError, which would keep the possibly secret text.
     if not value.isascii() and value.encode(errors="replace").decode() != value:
         raise Invalid(f"{name}: it has a lone surrogate, which UTF-8 cannot encode")
     return value
@@ -129,7 +133,7 @@ def encoded(name: str, value: object) -> bytes:
 
 
 def checked(given: Mapping[str, object], checks: Mapping[str, Check]) -> dict[str, object]:
-    """The options that are set, each in the form that the engine takes."""
+    """Checks the options, and returns those that are set, in the form that the engine takes."""
     options = {}
     for name, value in given.items():
         if name not in checks:
@@ -146,7 +150,7 @@ def _advice(name: str, checks: Mapping[str, Check]) -> str:
 
 
 def lock_options(defaults: Mapping[str, object], given: Options) -> dict[str, object]:
-    """The client's options, with those that a lock replaces."""
+    """Returns the client's default options, overridden by those given for a lock."""
     kept = {name: value for name, value in defaults.items() if name not in given}
     return kept | checked(given, _LOCK_CHECKS)
 
@@ -168,7 +172,7 @@ _LOCK_CHECKS: dict[str, Check] = {
     "repair": flag,
 }
 
-# For what users of redis-py are used to.
+# Advice for users who pass the option names of redis-py's lock.
 _ADVICE = {
     "timeout": "use ttl with renew=False for a fixed lease, or max_hold to limit a renewed one",
     "blocking_timeout": "use wait=..., or acquire(wait=...)",

@@ -38,7 +38,7 @@ class Keyed(Rebuilt):
 
 
 class NoContextManager:
-    """Explains itself to those who write ``with lock:``."""
+    """A mixin that makes ``with lock:`` raise an error that shows the right usage."""
 
     _USAGE = "with lock.acquire() as guard:"
 
@@ -74,11 +74,12 @@ class View(Generic[T]):
 
 
 class Hold:
-    """One or more leases."""
+    """The base class of all guards, which holds one or more leases."""
 
     # If set, dropping the guard releases its lock.
     _scope: _native.Scope | None = None
-    # What a downgrade has made of this writer. It lasts at least until the end of the block.
+    # The reader's guard that a downgrade has made of this writer. This reference keeps it alive
+    # until the end of the writer's block.
     _reader: Hold | None = None
 
     def __init__(self, held: _native.Held, codec: Codec = DEFAULT) -> None:
@@ -128,12 +129,16 @@ class Hold:
         return self._held.release()
 
     def _judge(self, failure: Error, error: BaseException | None) -> None:
-        """Raises a failure at the end of a block, unless it matters less than the work's result."""
+        """Handles a failure to end the hold at the end of a block.
+
+        If the block raised an error, the failure is only logged. Otherwise it is raised, unless it
+        is `Unavailable`.
+        """
         if error is not None:
             logger.warning("%s", failure)
         elif not isinstance(failure, Unavailable):
             raise failure
-        # Otherwise the work is done, and the engine has logged the release that it repeats.
+        # After `Unavailable`, the work is done, and the engine logs and repeats the release.
 
 
 class LockHold(Hold):
@@ -150,7 +155,7 @@ class LockHold(Hold):
 
     @property
     def fencing_token(self) -> int:
-        """Larger than that of every earlier holder. Let the resource refuse smaller ones."""
+        """The fencing token, above all earlier ones. Let the resource refuse smaller ones."""
         return self._held.fencing_tokens()[0]
 
     @property
@@ -160,7 +165,7 @@ class LockHold(Hold):
 
     @property
     def slots(self) -> tuple[int, ...]:
-        """For permits of a semaphore, their numbers from 0, which no other holder has."""
+        """The indices of this holder's semaphore permits, from 0. No other holder has them."""
         return tuple(self._held.slots())
 
     def __repr__(self) -> str:
@@ -212,7 +217,7 @@ class RunHold(LockHold):
         def __bool__(self) -> Literal[True]: ...
 
     else:
-        # Released programs may call it by name. This one runs no Python code.
+        # Existing programs may call `__bool__` by name. This builtin runs no Python code.
         __bool__ = staticmethod(True.__bool__)
 
     def _fail(self, code: int | None) -> _native.Call[None] | None:
@@ -225,7 +230,7 @@ class RunHold(LockHold):
         return self._held.release() if _is_success(error) else self._held.fail(None)
 
     def _judge(self, failure: Error, error: BaseException | None) -> None:
-        # Nothing repeats an unconfirmed result, so others may see the job as failed.
+        # The engine does not resend an unconfirmed result, so others may see the job as failed.
         if _is_success(error):
             raise failure
         logger.warning("%s", failure)
@@ -236,7 +241,7 @@ def _is_success(error: BaseException | None) -> bool:
 
 
 def name_key(busy: Busy, keys: dict[Key, bytes]) -> None:
-    """Replaces the key on the servers by the one that the caller has written."""
+    """Changes ``busy.key`` from the key on the servers to the key that the caller gave."""
     busy.key = next((key for key, on_server in keys.items() if on_server == busy.key), None)
 
 

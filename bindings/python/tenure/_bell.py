@@ -24,7 +24,7 @@ class Bell:
                 raise
             message = "no file descriptor is left to wait for an answer; raise `ulimit -n`"
             raise Unavailable(message) from error
-        # Whatever socket.setdefaulttimeout says.
+        # Make the socket blocking, whatever socket.setdefaulttimeout says.
         self.socket.settimeout(None)
         writer.setblocking(False)
         self.native = _native.Bell(writer.detach())
@@ -33,7 +33,7 @@ class Bell:
 
     @property
     def is_inherited(self) -> bool:
-        """Whether a parent process has created it. uWSGI forks without running Python's hooks."""
+        """Whether a parent process created this bell. uWSGI forks without Python's hooks."""
         return self._process != os.getpid()
 
     def sleep(self, timeout: float | None) -> None:
@@ -43,7 +43,8 @@ class Bell:
                 self.socket.settimeout(timeout)
             self.socket.recv(4096)
         except TimeoutError as error:
-            # These are the words of the socket, with and without gevent, and not of a signal.
+            # Swallow only the socket's own timeout, which has this text with and without gevent. A
+            # signal handler may raise TimeoutError too.
             if timeout is None or error.args != ("timed out",):
                 raise
         except OSError:
@@ -62,7 +63,7 @@ class Bell:
             self.socket.settimeout(None)
 
     def __del__(self) -> None:
-        # There is none if the process had no descriptor left.
+        # The attribute is missing if `__init__` found no free file descriptor.
         if reader := getattr(self, "socket", None):
             reader.close()
 

@@ -11,7 +11,7 @@ from ._log import logger
 
 
 class Codec(NamedTuple):
-    """Gives the same bytes and text as redis-py with these settings."""
+    """Encodes commands and decodes replies as redis-py does with these settings."""
 
     encoding: str = "utf-8"
     encoding_errors: str = "strict"
@@ -65,7 +65,7 @@ class Codec(NamedTuple):
                 return word.encode(self.encoding, self.encoding_errors)
             except UnicodeError:
                 raise Invalid(f"{name}: it has text that {self.encoding} cannot encode") from None
-        # The `repr` of a subclass, such as an enum or one of NumPy's floats, is no number.
+        # Avoid `repr`: for a subclass, such as an enum or a NumPy float, it is not a number.
         if isinstance(word, int) and not isinstance(word, bool):
             return b"%d" % word
         if isinstance(word, float):
@@ -78,7 +78,10 @@ class Codec(NamedTuple):
 
 
 class WarningCodec(Codec):
-    """For an address with ``decode_responses``. Programs may rely on bytes, so it only warns."""
+    """The codec for an address with ``decode_responses``.
+
+    It warns once and still returns bytes, since programs may rely on them.
+    """
 
     _has_warned = False
 

@@ -28,7 +28,7 @@ def answer(service: _native.Service, provider: Callable[[], object]) -> None:
     try:
         result = provider()
     except BaseException as error:
-        # Its text may contain a secret.
+        # Report only the error's type, since its text may contain a secret.
         service.fail(f"the function `credentials` raised {type(error).__name__}")
         return
     try:

@@ -40,7 +40,10 @@ def check_function(function: Callable[..., object]) -> None:
 
 
 def check_result(function: Callable[..., object], result: object) -> None:
-    """Refuses work that has not run yet. Only a call shows whether a wrapper runs what it wraps."""
+    """Raises if ``result`` is lazy work, which would run after the release.
+
+    Only a call shows whether a wrapper runs the function that it wraps.
+    """
     if inspect.iscoroutine(result):
         result.close()
         raise TypeError(f"{NEEDS_ASYNCIO}, and must await its coroutines instead of returning one")
@@ -51,7 +54,7 @@ def check_result(function: Callable[..., object], result: object) -> None:
         raise TypeError(NEEDS_ASYNCIO)
     if not isinstance(result, _LAZY):
         return
-    # That is where @contextmanager keeps its generator.
+    # @contextmanager keeps its generator in the attribute `gen`.
     body = getattr(result, "gen", None) if type(result).__module__ == "contextlib" else result
     if inspect.isgenerator(body) or inspect.isasyncgen(body) or _yields(inspect.unwrap(function)):
         raise TypeError(_GENERATOR)

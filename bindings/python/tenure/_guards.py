@@ -26,7 +26,8 @@ class Data:
     """
 
     __module__ = "tenure"
-    # Each access makes a new one, so patching an instance must fail instead of doing nothing.
+    # Each access to `guard.data` makes a new instance, so patching one must fail instead of doing
+    # nothing.
     __slots__ = ("_guard",)
 
     def __init__(self, guard: _Block) -> None:
@@ -188,7 +189,8 @@ class _Block(_base.Hold, _native.Block):
         except Error as failure:
             self._judge(failure, error)
         finally:
-            # A signal may end `wait` before its first line, and a traceback would keep the call.
+            # Cancel the call here too: a signal may end `wait` before its first line, and a
+            # traceback would keep the call alive.
             if call:
                 call.cancel()
 

@@ -214,7 +214,7 @@ class Election(_base.Keyed, _base.NoContextManager):
 
 
 class _Observer(Iterator[Leader | None]):
-    """Not a generator, which its first error would end."""
+    """Iterates over an election's leaders. A generator would end at its first error."""
 
     def __init__(self, native: _native.Observer) -> None:
         self._native = native

@@ -18,7 +18,7 @@ logger = logging.getLogger("tenure")
 
 
 class _Forwarder:
-    """Takes the events of one process."""
+    """Forwards the engines' events in one process to the logger."""
 
     def __init__(self) -> None:
         self._is_exiting = False
@@ -28,7 +28,8 @@ class _Forwarder:
     def flush(self) -> None:
         with self._logging:
             for level, text, fields in _native.take_log():
-                # The prefix keeps them apart from the attributes of others, which logging demands.
+                # The prefix avoids clashes with the log record's other attributes, which `logging`
+                # forbids.
                 extra = {f"tenure_{name}": value for name, value in fields.items()}
                 try:
                     logger.log(level, "%s", text, extra=extra)
@@ -42,12 +43,15 @@ class _Forwarder:
                 self.flush()
 
     def finish(self) -> None:
-        """Python aborts if it ends while another thread writes to standard error."""
+        """Logs the last events at exit, and stops the background thread from logging.
+
+        Python aborts if it ends while another thread writes to standard error.
+        """
         self._is_exiting = True
         self.flush()
 
 
-# By process id, since not every fork runs Python's hooks.
+# The forwarder of each process, by process ID, since not every fork runs Python's hooks.
 _forwarders: dict[int, _Forwarder] = {}
 
 

@@ -20,10 +20,11 @@ from ._errors import Unavailable
 
 MetricsHook: TypeAlias = Callable[[str, float, Mapping[str, str]], object]
 
-# A name, its labels, and its values, each with how often it occurred.
+# A metric's name, its labels, and its values, each with how often it occurred.
 _Entry: TypeAlias = tuple[str, list[tuple[str, str]], list[tuple[float, int]]]
 
-# In seconds. Reporting each count at once would make every lock compete for the GIL.
+# The seconds between reports. Reporting each count at once would make every lock compete for the
+# GIL.
 _INTERVAL = 1.0
 
 # In seconds: how long a fork or the exit waits for a hook that another thread is calling.
@@ -69,7 +70,7 @@ class _Reporter:
 
     def __init__(self) -> None:
         self._is_exiting = False
-        # Held for good once the thread runs.
+        # Acquired by `start`, and never released once the reporting thread runs.
         self._started = threading.Lock()
         # Held while the hook runs, so that one thread at a time calls it.
         self.reporting = threading.RLock()
@@ -82,15 +83,18 @@ class _Reporter:
             _native.announce_metrics(bell.native)
             _service.start_thread("tenure-metrics", self._run, bell)
         except BaseException as error:
-            # The next call tries again.
+            # Let the client's next call try to start the thread again.
             self._started.release()
             # The lack of a thread, as during the exit, or of a descriptor must not fail the lock.
             if not isinstance(error, RuntimeError | Unavailable):
                 raise
 
     def _run(self, bell: Bell) -> None:
-        """Wakes only for new counts: a fork without Python's hooks, as by an idle master of uWSGI,
-        must not find this thread asking for the GIL."""
+        """The loop of the reporting thread.
+
+        It wakes only for new counts: a fork without Python's hooks, as by an idle master of uWSGI,
+        must not find this thread asking for the GIL.
+        """
         try:
             bell.move_to_this_thread()
             while bell.socket.recv(64):
@@ -133,7 +137,7 @@ def _report(entries: list[_Entry], hook: MetricsHook) -> None:
                     has_failed = True
 
 
-# By process id, since not every fork runs Python's hooks.
+# The reporter of each process, by process ID, since not every fork runs Python's hooks.
 _reporters: dict[int, _Reporter] = {}
 
 
@@ -151,12 +155,15 @@ def _finish() -> None:
     _reporter().finish()
 
 
-# The reporters that wait for a fork, by the thread that forks.
+# The reporters that are paused during a fork, by the ID of the forking thread.
 _paused: dict[int, _Reporter] = {}
 
 
 def _pause() -> None:
-    """A mutex that the hook holds during a fork would stay locked in the child."""
+    """Keeps the metrics hook from running during a fork.
+
+    A mutex that the hook holds during a fork would stay locked in the child.
+    """
     reporter = _reporters.get(os.getpid())
     if reporter and reporter.reporting.acquire(timeout=_PATIENCE):
         _paused[threading.get_ident()] = reporter

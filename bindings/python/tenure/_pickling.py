@@ -10,7 +10,7 @@ from ._typing import Self
 
 
 class Shared:
-    """A shallow copy shares the native object, instead of being built anew like a pickle."""
+    """Makes a shallow copy share the native object, instead of rebuilding it as a pickle does."""
 
     def __copy__(self) -> Self:
         copy = object.__new__(type(self))
@@ -19,7 +19,7 @@ class Shared:
 
 
 class Rebuilt(Shared):
-    """Its pickle repeats the call that has returned it."""
+    """An object that is pickled as the call that created it, which unpickling repeats."""
 
     def _from(self, method: Callable[..., object], /, *args: object, **options: object) -> Self:
         self._origin = (method, args, options)

@@ -32,10 +32,11 @@ class Inspection:
             if the lock is free.
         ttl_left: When the key expires unless it is renewed; ``None`` if it has no TTL.
         held_for: How long the holder has had the lock, if that is known.
-        last_fencing_token: That of the last grant, while the servers remember it.
+        last_fencing_token: The fencing token of the last grant, while the servers remember it.
         permits_in_use: The permits that are taken, or the number of readers.
         permit_holders: The first hundred of their holders.
-        waiting: The waiters on the server, without most of a client's crowd; ``None`` for a quorum.
+        waiting: The number of waiters in the server's queue, where a client with over eight callers
+            has only a few; ``None`` for a quorum.
         waiters: The first hundred, in order.
         fault: Why the lock cannot be acquired although it is free.
     """
@@ -86,7 +87,7 @@ class PastRun:
     Attributes:
         state: ``started`` if it is still running, or if its host died.
         holder: The label of the client that ran it.
-        fencing_token: That of its lease.
+        fencing_token: The fencing token of its lease.
         attempt: The number of the attempt in its period, from 1.
         began_ago: How long ago it began, if that is known.
         took: How long it took, once it has ended.

@@ -25,7 +25,8 @@ _REPLACEABLE = ["db", "encoding"]
 
 _COPIED_OF_TLS = ["ssl_ca_certs", "ssl_certfile", "ssl_keyfile", "ssl_cert_reqs"]
 
-# Before redis-py 6, the host name was not checked by default. We check it with the certificate.
+# TLS settings that are ignored: tenure checks the host name whenever it verifies the certificate.
+# Before redis-py 6, the name was not checked by default.
 _IGNORED_OF_TLS = ["ssl_check_hostname"]
 
 # `ssl.TLSVersion.TLSv1_2`, the oldest that tenure speaks. Importing `ssl` takes milliseconds.
@@ -43,14 +44,15 @@ _ADVICE = (
     "(docs/python.md#testing-without-a-server)"
 )
 
-# A user with `nopass` accepts any password, and tenure sends no empty one.
+# The dummy password for a user who has none. A user with `nopass` accepts any password, and tenure
+# sends no empty one.
 _NO_PASSWORD = "nopass"
 
 
 def arguments_of(
     redis: object, own_login: Mapping[str, object], replace: Mapping[str, object]
 ) -> dict[str, Any]:
-    """The arguments of a client that reaches the same database as the same user."""
+    """Returns the arguments for a `Client` with the database and login of ``redis``."""
     _check_replacements(replace)
     pool = _pool_of(redis)
     scheme = _scheme_of(pool)
@@ -76,11 +78,12 @@ def arguments_of(
 
 
 def codec_of(redis: object, replace: Mapping[str, Any]) -> Codec:
-    """How that client converts its data."""
+    """Returns a codec that encodes and decodes data as the client ``redis`` does."""
     settings = _pool_of(redis).connection_kwargs
     encoder = settings.get("encoder_class")
     return Codec(
-        # Replacing it by None only accepts UTF-8 for the keys of locks. The stored data keeps it.
+        # `replace={"encoding": None}` only lets the keys of locks be UTF-8. The stored data keeps
+        # the client's encoding.
         encoding=replace.get("encoding") or settings.get("encoding") or DEFAULT.encoding,
         encoding_errors=settings.get("encoding_errors") or DEFAULT.encoding_errors,
         decode_responses=bool(settings.get("decode_responses")),
@@ -194,7 +197,10 @@ def _login_of_sentinels(settings: dict[str, Any]) -> dict[str, Any]:
 
 
 def _text(value: object) -> object:
-    """redis-py also takes a login as bytes. The client refuses those that are not UTF-8."""
+    """Decodes a user name or password, which redis-py also takes as bytes.
+
+    tenure's client later refuses one that is not UTF-8.
+    """
     return value.decode(errors="surrogateescape") if isinstance(value, bytes) else value
 
 
@@ -214,7 +220,7 @@ def _credentials(provider: object) -> object:
 
 def _tls_parameters(settings: dict[str, Any]) -> dict[str, str]:
     parameters = {}
-    # None and ssl.CERT_NONE are false.
+    # None and ssl.CERT_NONE are falsy, and both turn verification off.
     if (settings.get("ssl_cert_reqs", "required") or "none") == "none":
         parameters["ssl_cert_reqs"] = "none"
     elif authorities := settings.get("ssl_ca_certs"):

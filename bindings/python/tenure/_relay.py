@@ -1,4 +1,4 @@
-"""Lets any number of threads or greenlets wait with one bell, and so with two descriptors."""
+"""Lets any number of threads or greenlets wait on one socket pair (two descriptors)."""
 
 from __future__ import annotations
 
@@ -11,7 +11,10 @@ from ._bell import Bell
 
 
 class Relay:
-    """A thread or greenlet that listens to the bell, and unlocks the gate of each woken call."""
+    """A thread or greenlet that reads a shared `Bell`, and wakes the caller of each ready call.
+
+    Each caller waits on a lock of its own, its gate.
+    """
 
     def __init__(self) -> None:
         self.bell = Bell()
@@ -27,11 +30,12 @@ class Relay:
             _thread.start_new_thread(self._run, ())
 
     def listen(self, number: int) -> _thread.LockType:
-        """A lock that is released when the call with this number should be polled again."""
+        """Returns a held lock, which is released when the call with this ID should be polled."""
         gate = self._new_gate()
         gate.acquire()
         self._gates[number] = gate
-        # `_run` closes first and then looks for gates, so one of the two finds this one.
+        # `_run` clears `is_open` and then wakes all gates, so either it or this check wakes the new
+        # gate.
         if not self.is_open:
             self._wake(number)
         return gate

@@ -11,15 +11,15 @@ from ._bell import Bell
 
 
 def start(service: _native.Service, name: str, work: Callable[[], None]) -> None:
-    """Calls ``work`` in a new thread whenever the service rings, until its engines have ended."""
+    """Calls ``work`` in a new thread whenever the service has work, until its engines end."""
     try:
         bell = Bell()
         service.assign(bell.native)
         start_thread(name, _run, service, bell, work)
     except BaseException as error:
-        # The next call tries again.
+        # Let the client's next call try to start the thread again.
         service.assign(None)
-        # Python says so if no thread can start, as during the exit.
+        # Python raises RuntimeError if no thread can start, as during the exit.
         if not isinstance(error, RuntimeError):
             raise
 

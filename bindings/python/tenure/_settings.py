@@ -16,10 +16,11 @@ from ._errors import Invalid
 from ._pickling import Shared
 from ._typing import Self, Unpack
 
-# Between two addresses in the engine's form. Other commas belong to an address.
+# Matches the comma between two addresses in the engine's syntax. Other commas belong to an address.
 _SEPARATOR = re.compile(r",(?=[a-z+-]+://|local:(?:,|$))")
 
-# The engine accepts this parameter of redis-py, and drops it from the address.
+# Matches redis-py's `decode_responses`, if it is on. The engine accepts this parameter, and drops
+# it from the address.
 _ASKS_FOR_TEXT = re.compile(r"[?&]decode[_-]?responses=(?!(false|no|0)\b)\w", re.IGNORECASE)
 
 
@@ -146,7 +147,7 @@ class ClientBase(Shared):
         return vars(self) | {"_native": addresses, "_codec": tuple(self._codec)}
 
     def __setstate__(self, state: dict[str, Any]) -> None:
-        # A pickle of 0.1.1 has no login for sentinels.
+        # A pickle from tenure 0.1.1 has no login for sentinels.
         vars(self).update({"_sentinel_login": None} | state)
         self._codec = Codec(*self._codec)
         self._open(state["_native"])
@@ -164,7 +165,7 @@ class ClientBase(Shared):
     def _lock_all(
         self, keys: Iterable[Key], options: Options
     ) -> tuple[_native.LockSet, dict[Key, bytes]]:
-        """The set, and the key on the servers for each key as the caller has written it."""
+        """Returns the native set, and a map from each given key to its key on the servers."""
         if isinstance(keys, str | bytes) or not isinstance(keys, Iterable):
             raise _arguments.wrong_type("keys", "a list of keys", keys)
         pairs = [(key, _arguments.encoded("keys", key)) for key in keys]
@@ -198,10 +199,14 @@ def _replicas(count: object) -> dict[str, str]:
 
 
 def _addresses(given: str, password_file: str | None, parameters: dict[str, str]) -> str:
-    """With the parameters, and with paths that stay right if the working directory changes."""
+    """Returns the addresses with the parameters added, and with absolute paths.
+
+    The paths stay right if the working directory changes.
+    """
     absolute = _native.absolute(given, password_file)
     addresses = _SEPARATOR.split(absolute)
-    # The engine's form has added the scheme that a single address may omit.
+    # A further `://` means that the engine has added a scheme, which only a single address may
+    # omit.
     if len(addresses) > 1 and absolute.count("://") > given.count("://"):
         raise Invalid("address: each address in a list needs its scheme, such as `redis://`")
     return ",".join(_with_parameters(address, parameters) for address in addresses)

@@ -9,7 +9,7 @@ from typing import Any
 
 from . import _native, _sql_steps, _sqlalchemy
 
-# By the package of a connection's class.
+# The SQL dialect, by the package that defines the connection's class.
 _DIALECTS = {
     "MySQLdb": "mysql",
     "aiomysql": "mysql",
@@ -22,7 +22,7 @@ _DIALECTS = {
     "sqlite3": "sqlite",
 }
 
-# The functions of ORMs, by a method of their transaction.
+# For error messages: the function to pass for an ORM, by a method that identifies its transaction.
 _FUNCTIONS = {"execute_query_dict": "tx.execute_query_dict", "execute_sql": "db.execute_sql"}
 
 

@@ -11,7 +11,7 @@ from . import _native
 # Runs one statement. Returns its rows or a cursor, or an awaitable of these.
 RunSql: TypeAlias = Callable[[str], object]
 
-# Rows, a row and a value, and room for a wrapper.
+# How deep `first_value` descends: through the rows, a row and a value, with room for a wrapper.
 _MAX_DEPTH = 4
 
 
@@ -42,7 +42,7 @@ def advance(steps: _native.SqlFence, run: RunSql) -> Awaitable[object] | None:
 
 def rows_of(statement: str, result: Any) -> object:
     if is_in_pipeline(result):
-        # Its end synchronizes, which ends the implicit transaction of autocommit.
+        # Leaving a pipeline block synchronizes, which ends the implicit transaction of autocommit.
         with result.connection.pipeline():
             pass
     return fetch(statement, result)
@@ -63,15 +63,15 @@ def fetch(statement: str, result: Any) -> object:
 
 
 def is_expected(steps: _native.SqlFence, error: Exception) -> bool:
-    """Whether the fence goes on after this error. Raises `Invalid` if it knows the cause."""
-    # SQLAlchemy's own text repeats the statement.
+    """Whether the fence goes on after this error. Raises `Invalid` if the cause is known."""
+    # Use the driver's original error, since SQLAlchemy's text repeats the statement.
     original = getattr(error, "orig", None) or error
     code = getattr(original, "sqlstate", None) or getattr(original, "pgcode", None)
     return steps.failed(f"{code} {original}" if code else str(original))
 
 
 def first_value(rows: Any) -> int | None:
-    """The first value of the first row. The engine refuses a wrong guess."""
+    """Guesses the first value of the first row. The engine refuses a wrong guess."""
     value = rows
     for _ in range(_MAX_DEPTH):
         if isinstance(value, str | bytes | bytearray):

@@ -10,7 +10,7 @@ from . import _native, _sql_steps
 from ._errors import Invalid
 from ._unfenced_writes import NAME_A_MODEL, refuse_unfenced_writes
 
-# Each database accepts this many parameters in a statement.
+# The most primary keys in one query. Every database accepts this many parameters in a statement.
 _KEYS_PER_QUERY = 500
 
 

@@ -25,10 +25,10 @@ _FORMATTER = string.Formatter()
 
 _BRACES = "write {{ and }} for a literal brace"
 
-# Text that may show a memory address or a set. Only the values can tell whether it does.
+# Matches text that may show a memory address or a set. Only the values can tell whether it does.
 _SUSPECT = re.compile(r" at 0x|\{[^{]*, ")
 
-# Bounds the search, since a value may refer to most objects of the program.
+# Limits the objects that `_parts` visits, since a value may refer to most objects of the program.
 _MAX_PARTS = 2_000
 
 
@@ -70,7 +70,10 @@ class KeyMaker:
     def verifying(
         self, args: tuple[object, ...], kwargs: dict[str, object]
     ) -> contextlib.AbstractContextManager[None]:
-        """Surrounds the call, which fails if the function gets other values than the key has."""
+        """Returns a context manager to put around the call.
+
+        In it, the call fails if the function gets other values than the key was made from.
+        """
         names = self._names - kwargs.keys()
         if self._check is None or not names:
             return contextlib.nullcontext()
@@ -92,7 +95,8 @@ class KeyMaker:
         """The values of a template's fields."""
         if not self._names:
             return {}
-        # A decorator may supply these, which moves no other argument.
+        # Fill in the keyword-only parameters that the key does not use. A decorator may supply
+        # them, which moves no other argument.
         supplied = {
             name: None
             for name, one in self._signature.parameters.items()
@@ -186,7 +190,8 @@ def _field_with_own_width(template: str) -> str | None:
     return None
 
 
-# Once for each template. It is no error, since callers that share it do exclude each other.
+# The cache makes this warn once for each template. It is not an error, since callers that share the
+# template do exclude each other.
 @functools.lru_cache
 def _warn_of_width(template: str, field: str) -> None:
     logger.warning(

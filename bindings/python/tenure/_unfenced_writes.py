@@ -12,10 +12,11 @@ from ._errors import Invalid
 
 NAME_A_MODEL = "name a model of the guarded data: guard.fence(session, Item)"
 
-# The key in `Session.info`.
+# The key under which `Session.info` stores the session's `_SessionFences`.
 _FENCES = "tenure.fences"
 
-# SQLAlchemy does not parse textual SQL, so only its first word can tell.
+# Matches textual SQL that writes. SQLAlchemy does not parse such SQL, so only its first word can
+# tell.
 _TEXTUAL_WRITE = re.compile(
     r"(\s|--[^\n]*\n|/\*((?!\*/).)*\*/)*(INSERT|UPDATE|DELETE|REPLACE|MERGE|TRUNCATE)\b",
     re.IGNORECASE | re.DOTALL,
@@ -23,10 +24,13 @@ _TEXTUAL_WRITE = re.compile(
 
 
 def refuse_unfenced_writes(session: Any, fenced: Any, mapper: Any) -> None:
-    """Until the transaction ends: those to the mapper's tables, or all if there is no mapper."""
+    """Refuses writes on the session's unfenced connections until the transaction ends.
+
+    With a mapper, only writes to its tables are refused.
+    """
     from sqlalchemy import event
 
-    # A listener cannot be removed while it runs, so these stay.
+    # A listener cannot be removed while it runs, so these two stay for the session's lifetime.
     if _FENCES not in session.info:
         session.info[_FENCES] = _SessionFences()
         event.listen(session, "after_begin", session.info[_FENCES].after_begin)
@@ -80,7 +84,7 @@ class _SessionFences:
         context: Any,
         _is_many: object,
     ) -> None:
-        # A further fence writes too.
+        # Allow the statements of a further fence, which write to `tenure_fences`.
         if connection in self._fenced or "tenure_fences" in statement:
             return
         if not getattr(context, "is_crud", False) and not _TEXTUAL_WRITE.match(statement):

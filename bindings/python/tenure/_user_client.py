@@ -15,7 +15,8 @@ from . import _arguments, _native
 from ._errors import Invalid
 from ._wait import wait
 
-# redis-py removes these codes from an error's text, and older versions keep them nowhere else.
+# The server's error code for each exception class. redis-py removes these codes from an error's
+# text, and older versions keep them nowhere else.
 _CODES = {
     "AskError": "ASK",
     "ClusterCrossSlotError": "CROSSSLOT",
@@ -24,10 +25,11 @@ _CODES = {
     "TryAgainError": "TRYAGAIN",
 }
 
-# valkey-py is a fork of redis-py. The names of its classes begin with another word.
+# The prefix of the class names in each package. valkey-py is a fork of redis-py.
 _NAMES = {"redis": "Redis", "valkey": "Valkey"}
 
-# Stands for nil in the reply to a read. redis-py cannot parse Kvrocks' own in RESP3.
+# A placeholder for nil in the reply to a read, since redis-py cannot parse the nil that Kvrocks
+# sends in RESP3.
 _NIL = f"tenure:nil:{secrets.token_hex(16)}"
 
 
@@ -53,7 +55,8 @@ class Connection:
             raise TypeError(f"redis: this guard needs {expected}, not {found}")
         self._client: Any = client
         errors = importlib.import_module(f"{package}.exceptions")
-        # Any other exception, such as that of a signal handler, is not ours to explain.
+        # The client's own exception classes. Any other exception, such as that of a signal handler,
+        # propagates unchanged.
         self.errors = (getattr(errors, f"{name}Error"), getattr(errors, f"{name}ClusterException"))
 
     def encoded(self, command: Iterable[object]) -> list[bytes]:
@@ -94,7 +97,7 @@ def error_line(error: Exception) -> str:
     kind = type(error).__name__
     if kind == "ResponseError":
         return str(error)
-    # A cluster's client refuses such a call itself.
+    # The cluster client itself refuses a call whose keys are in different slots.
     if kind.endswith("ClusterException") and "same key slot" in str(error):
         return f"CROSSSLOT {error}"
     return f"{_CODES.get(kind, kind + ':')} {error}"
@@ -127,7 +130,7 @@ def _run(call: _native.RedisCall, connection: Connection, *, is_read: bool) -> A
 
 
 class _Writes:
-    """Takes the place of a pipeline. `_writes_class` adds the methods of redis-py."""
+    """Collects a commit's commands like a pipeline. `_writes_class` adds redis-py's methods."""
 
     def __init__(self, connection: Connection) -> None:
         self._connection = connection
@@ -160,13 +163,14 @@ def _writes_class(package: str) -> type[_Writes]:
 
 
 class CommitBase:
-    """What a commit does without waiting."""
+    """The part of ``guard.commit`` that the blocking API and the asyncio API share."""
 
     def __init__(self, held: _native.Held, connection: Connection) -> None:
         self._held = held
         self._connection = connection
         self._writes = _writes_class(connection.package)(connection)
-        # Not `__del__`, which would run for each commit, and swallow a signal handler's exception.
+        # Warn if the commit is never entered. `__del__` would run for each commit, and swallow a
+        # signal handler's exception.
         message = "guard.commit() was never entered, so it has written nothing; use it in `with`"
         self._warning = weakref.finalize(self, warnings.warn, message, RuntimeWarning, 2)
 

@@ -21,26 +21,27 @@ from ._relay import Relay
 T = TypeVar("T")
 G = TypeVar("G")
 
-# A bell of its own wakes a waiter fastest, but takes two descriptors. Further waiters share one.
+# The most waiters with a `Bell` of their own. That wakes a waiter fastest, but takes two
+# descriptors, so further waiters share a `Relay`.
 _MAX_OWN_BELLS = 32
 
-# Some systems refuse much longer ones.
+# The longest single wait, in seconds. Some systems refuse much longer timeouts.
 _MAX_TIMEOUT = 86_400.0
 
 _numbers = itertools.count()
 
 
 class TimeIsUp(Exception):
-    """The timeout of `wait`. It is no ``TimeoutError``, which a signal handler may raise too."""
+    """Raised when `wait` times out. Not a ``TimeoutError``, which a signal handler may raise."""
 
 
 class _Bells:
-    """The bells of one process."""
+    """The wake-up sockets (bells) and relays of one process's waiters."""
 
     def __init__(self) -> None:
         # The calls that have a bell of their own.
         self.owners: set[int] = set()
-        # A socket pair takes longer to create than a lock to acquire.
+        # Unused bells, kept for reuse: creating a socket pair takes longer than acquiring a lock.
         self.idle: collections.deque[tuple[object, Bell]] = collections.deque()
         self._relays: weakref.WeakValueDictionary[object, Relay] = weakref.WeakValueDictionary()
         self._starting = threading.RLock()
@@ -66,7 +67,7 @@ class _Bells:
             return relay
 
 
-# By process id, since uWSGI forks without running Python's hooks.
+# The bells of each process, by process ID, since uWSGI forks without running Python's hooks.
 _bells: collections.defaultdict[int, _Bells] = collections.defaultdict(_Bells)
 
 
@@ -129,12 +130,16 @@ def _time_left(limit: tuple[float, _native.Stopwatch] | None) -> float | None:
 
 
 def _kind_of_user() -> object:
-    """Callers of one kind can use each other's bells: gevent ties a socket to its thread."""
+    """Returns a value that is equal for callers that may reuse each other's bells.
+
+    gevent ties a socket to its thread, while any thread can use a plain socket.
+    """
     if socket.socket.__module__ == "socket":
         return None
     return threading.get_native_id()
 
 
-# At once, since a daemon closes all its descriptors, and then uses their numbers for other files.
+# Drop the inherited bells right after a fork, since a daemon closes all its descriptors, and then
+# reuses their numbers for other files.
 if hasattr(os, "register_at_fork"):
     os.register_at_fork(after_in_child=_bells.clear)

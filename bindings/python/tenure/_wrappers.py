@@ -24,7 +24,7 @@ ADVICE = (
 
 @dataclass(frozen=True)
 class Assumption:
-    """What a key assumes about the parameters of the function."""
+    """The parameter values that a lock's key was made from, with the caller's arguments."""
 
     # The caller's arguments.
     positional: tuple[object, ...]
@@ -32,7 +32,10 @@ class Assumption:
     values: Mapping[str, object]
 
     def verify(self, args: tuple[object, ...], received: inspect.BoundArguments) -> None:
-        """A wrapper may convert an argument, as from an id to its record, but must not move it."""
+        """Raises `TypeError` if a wrapper has moved an argument that the key depends on.
+
+        A wrapper may convert an argument, as from an ID to its record.
+        """
         # An argument that is still in its place may also be the result of a conversion.
         places = zip(self.positional, received.args, strict=False)
         moved = [before for before, after in places if before is not after]
@@ -56,13 +59,17 @@ class Assumption:
                 )
 
 
-# Those of the calls that have not reached their function yet.
+# The assumptions of the calls that have not reached their innermost function yet, each with its
+# check.
 _assumptions: ContextVar[tuple[tuple[Check, Assumption], ...]]
 _assumptions = ContextVar("tenure.assumptions", default=())
 
 
 class Check:
-    """Stands in for a function, also towards a wrapper that inspects it or uses it as a key."""
+    """A proxy for a function, which verifies the key's assumptions before each call.
+
+    It also passes for the function if a wrapper inspects it or uses it as a key.
+    """
 
     __slots__ = ("_function", "_signature")
 
@@ -77,7 +84,8 @@ class Check:
         for check, assumption in _assumptions.get():
             if check is self:
                 assumption.verify(args, self._signature.bind(*args, **kwargs))
-        # The function may call itself, with other arguments.
+        # Clear the assumptions during the call, since the function may call itself with other
+        # arguments.
         if inspect.iscoroutinefunction(self._function):
             return _await_without_assumptions(self._function, args, kwargs)
         with _assuming_only(()):
@@ -108,7 +116,10 @@ class Check:
 
 
 def insert_check(function: Callable[..., object]) -> Check | None:
-    """Returns the check before the innermost function; ``None`` if nothing wraps that."""
+    """Puts a `Check` between the innermost function and its wrapper, and returns it.
+
+    Returns ``None`` if the function has no wrapper, or no signature.
+    """
     wrapper, wrapped = _innermost_wrapper(function)
     if type(wrapped) is Check:
         return wrapped
@@ -153,7 +164,7 @@ async def _await_without_assumptions(
 
 
 def _innermost_wrapper(function: Any) -> tuple[Any, Any]:
-    """That wrapper, or ``None``, and what it wraps."""
+    """Returns the innermost wrapper, or ``None``, and the function that it wraps."""
     found = (None, function)
     while type(function) is not Check:
         if isinstance(function, functools.partial):
@@ -171,7 +182,10 @@ def _innermost_wrapper(function: Any) -> tuple[Any, Any]:
 
 
 def _count(value: object, values: Iterable[object]) -> int:
-    """An id stays the same argument if a wrapper parses it, or turns it into text."""
+    """Counts the occurrences of ``value`` in ``values``.
+
+    An int and its text count as equal, since a wrapper may parse or format an ID.
+    """
     if type(value) not in (int, str):
         return sum(value is one for one in values)
     return sum(type(one) in (int, str) and str(one) == str(value) for one in values)

@@ -12,7 +12,7 @@ export function fields(value: unknown): Fields {
   return typeof value === "object" && value !== null ? (value as Fields) : {};
 }
 
-/** Both libraries take `null` and an empty string for the default. */
+/** Whether an option has a value. ioredis and node-redis treat `null` and "" as the default. */
 export function isSet(value: unknown): boolean {
   return value !== undefined && value !== null && value !== "";
 }

@@ -13,13 +13,13 @@ import {
 } from "./settings.js";
 import { OWN_TLS, tlsIn } from "./tls.js";
 
-/** For sentinels and the nodes of a cluster. A single server is on `localhost` by default. */
+/** ioredis's default host for sentinels and cluster nodes. A single server's is `localhost`. */
 const DEFAULT_HOST = "127.0.0.1";
 
 export function ofIoredis(options: Fields): RedisSettings {
   const toServers = connection(options);
   if (!options.sentinels) {
-    // Those in `tls` win, since ioredis passes them to `tls.connect` last.
+    // A host, port or path in `tls` wins, since ioredis passes those options to `tls.connect` last.
     const { host, port, path } = fields(options.tls);
     return ofServer({ ...toServers, ...whichAreSet({ host, port, path }) }, options.keyPrefix);
   }
@@ -77,7 +77,7 @@ function connection(options: Fields): Connection {
 }
 
 function tls(name: string, given: unknown): Fields | Error | undefined {
-  // It names a built-in profile, unless it comes from `?tls=true` in a URL.
+  // A string names a built-in TLS profile of ioredis, unless it comes from `?tls=true` in a URL.
   if (typeof given === "string" && given !== "" && given !== "true") {
     return unsupported(name, OWN_TLS);
   }

@@ -28,7 +28,10 @@ type Provider =
       subscribe(listener: object): Promise<[Login, { dispose(): void }]>;
     };
 
-/** A streaming provider has new credentials minutes before the old ones expire. */
+/**
+ * The lifetime, in milliseconds, that we give to a streaming provider's credentials. Such a
+ * provider has new credentials minutes before the old ones expire.
+ */
 const STREAMED_LIFETIME = 60_000;
 
 const HIDDEN = "pass the options that it was created with";
@@ -60,7 +63,10 @@ export function ofNodeRedis(options: Fields): RedisSettings {
   return ofServer(connection(options), options.keyPrefix);
 }
 
-/** A pool keeps its options private, but lends an idle client at once, which has them. */
+/**
+ * Returns the options of a node-redis pool. The pool keeps them private, but synchronously lends an
+ * idle client, which has them.
+ */
 export function optionsOfPool(pool: Fields): Fields {
   let options: Fields | undefined;
   if (pool.idleClients !== 0) {
@@ -79,8 +85,9 @@ export function optionsOfPool(pool: Fields): Fields {
 }
 
 /**
- * A cluster or sentinel keeps its options private, but `duplicate` passes them to the constructor
- * of its receiver. So the receiver is a stand-in whose constructor only returns them.
+ * Returns the options of a node-redis cluster or sentinel. They are private, but `duplicate` passes
+ * them to the constructor of its receiver. So we call it on a stand-in whose constructor only
+ * returns them.
  */
 export function optionsOfDuplicate(client: Fields): Fields {
   function keep(options: Fields): Fields {
@@ -95,7 +102,7 @@ export function optionsOfDuplicate(client: Fields): Fields {
       return options;
     }
   } catch {
-    // This version has no such method, or another one.
+    // This version of node-redis has no `duplicate`, or one that works differently.
   }
   throw invalid("redis", `this client does not show its settings; ${HIDDEN}, or ${FOR_MOCKS}`);
 }
@@ -112,9 +119,11 @@ function connection(options: Fields): Connection {
   if (socket.tls === true || all.tls !== undefined) {
     all.tls = tlsIn("socket", socket);
   }
-  // node-redis makes a provider of each fixed login, which we can have without the event loop.
+  // node-redis wraps even a fixed login in a provider. Prefer the fixed login, which the engine can
+  // use without the event loop.
   if (isSet(options.credentialsProvider) && !isSet(all.password)) {
-    // Version 5 disables those notifications with RESP2, which is its default.
+    // Version 5 disables maintenance notifications with RESP2, which is its default, so that
+    // setting reveals the protocol.
     const hasResp2 =
       options.RESP === 2 || (options.RESP ?? options.maintNotifications) === "disabled";
     all.credentials = credentialsOf(options.credentialsProvider as Provider, hasResp2);
@@ -138,7 +147,10 @@ function credentialsOf(provider: Provider, hasResp2: boolean): (() => Promise<Co
   }
 }
 
-/** With RESP3, node-redis sends no user without a password, and so is `default`. */
+/**
+ * Converts a provider's result to a login. With RESP3, node-redis sends no user name without a
+ * password, and so logs in as `default`.
+ */
 function onlyLogin({ username, password }: Login, hasResp2: boolean): Connection {
   if (!isSet(password) && !hasResp2) {
     return { username: "", password: "" };

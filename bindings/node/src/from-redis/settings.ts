@@ -9,8 +9,8 @@ import { type Fields, fields, isSet, unsupported, whichAreSet } from "./fields.j
 import { commonTls } from "./tls.js";
 
 /**
- * The arguments of a client, which checks the options. An option that cannot be copied has its
- * error as its value, since the caller may replace it.
+ * The arguments for `new Client`, which checks the options. An option that cannot be copied has an
+ * error as its value, which is thrown only if the caller does not replace the option.
  */
 export interface RedisSettings {
   address: string;
@@ -30,13 +30,16 @@ export interface Connection extends Place {
   username?: unknown;
   password?: unknown;
   credentials?: unknown;
-  /** A parameter of tenure in the other client's URL. */
+  /** tenure's parameter `replicas`, if the other client's URL has it. */
   replicas?: unknown;
-  /** Absent for plain text. */
+  /** The TLS options, or the error if they cannot be copied. Absent without TLS. */
   tls?: Fields | Error | undefined;
 }
 
-/** With a map, the other client reaches other addresses than those that the servers announce. */
+/**
+ * Throws if an address map such as `natMap` is set. With one, the other client connects to other
+ * addresses than the servers announce.
+ */
 export function refuseMap(name: string, map: unknown): void {
   if (typeof map === "function" || Object.keys(fields(map)).length > 0) {
     const remedy =
@@ -72,7 +75,7 @@ export function partsOfUrl(name: string, given: string): Connection {
       });
     }
   } catch {
-    // That error contains the URL, with its password.
+    // Discard the parser's error, which contains the URL with its password.
   }
   throw invalid(name, "it is not a valid URL that begins with redis:// or rediss://");
 }
@@ -85,7 +88,10 @@ export function ofServer(server: Connection, prefix: unknown): RedisSettings {
   return settings(`+unix://${path}?`, server, { prefix });
 }
 
-/** All nodes have one login and one kind of TLS, but the options may give them to only some. */
+/**
+ * Returns the settings for a cluster. All nodes have one login and one kind of TLS, but the options
+ * may give those to only some nodes.
+ */
 export function ofCluster(nodes: Connection[], prefix: unknown): RedisSettings {
   const hosts = nodes.map((node) => hostAndPort(node, 6379));
   const withLogin = nodes.find((node) => [node.password, node.credentials].some(isSet));
@@ -117,7 +123,10 @@ export function ofSentinels(group: Monitored, prefix: unknown, tlsOption: string
   return settings(middle, { ...toServers, tls }, options);
 }
 
-/** `middle` is the part of the address between the scheme's `redis` and the database. */
+/**
+ * Builds a client's address and options. `middle` is the part of the address between the scheme's
+ * `redis` and the database.
+ */
 function settings(middle: string, connection: Connection, options: Fields): RedisSettings {
   const { tls, credentials } = connection;
   const { username } = connection;
@@ -131,7 +140,10 @@ function settings(middle: string, connection: Connection, options: Fields): Redi
   };
 }
 
-/** A user with `nopass` accepts any password, and tenure sends no empty one. */
+/**
+ * The dummy password for a user who has none. A user with `nopass` accepts any password, and tenure
+ * sends no empty one.
+ */
 export const NO_PASSWORD = "nopass";
 
 function loginOf({ username, password }: Connection): Connection {
@@ -147,7 +159,7 @@ function hostAndPort(place: Place, defaultPort: number): string {
   return `${encoded}:${digits("port", place.port, defaultPort)}`;
 }
 
-/** A whole number, which is a string if it comes from the environment. */
+/** Checks a whole number, which may be a string from the environment, and returns its digits. */
 function digits(name: string, given: unknown, byDefault: number): string {
   const value = isSet(given) ? given : byDefault;
   if (typeof value !== "number" && typeof value !== "string") {

@@ -6,7 +6,10 @@ import { invalid } from "../errors.js";
 import { TLS_OPTIONS, tlsSettings } from "../servers.js";
 import { type Fields, fields, unsupported, whichAreSet } from "./fields.js";
 
-/** They say nothing about trust. Any other option that we lack is refused, even a new one. */
+/**
+ * The options that are safe to ignore, since they do not affect trust. Any other option that tenure
+ * lacks is refused, even a new one.
+ */
 const IGNORED = [
   // Where to connect, which is copied elsewhere.
   ...["host", "path", "port", "tls"],
@@ -21,7 +24,7 @@ const IGNORED = [
   ...["enableTrace", "minDHSize", "session"],
 ];
 
-/** tenure speaks TLS 1.2 and 1.3. */
+/** The limits on the TLS version that tenure satisfies anyway, since it speaks TLS 1.2 and 1.3. */
 const MET: Record<string, unknown[] | undefined> = {
   minVersion: ["TLSv1", "TLSv1.1", "TLSv1.2"],
   maxVersion: ["TLSv1.3"],
@@ -29,7 +32,7 @@ const MET: Record<string, unknown[] | undefined> = {
 
 export const OWN_TLS = `give fromRedis a \`tls\` of its own, with any of ${TLS_OPTIONS.join(", ")}`;
 
-/** Our options of TLS among the given ones. */
+/** Copies the supported TLS options. Returns an error for any other that cannot be ignored. */
 export function tlsIn(name: string, given: unknown): Fields | Error {
   const copied: Fields = {};
   for (const [option, value] of Object.entries(whichAreSet(fields(given)))) {
@@ -42,14 +45,18 @@ export function tlsIn(name: string, given: unknown): Fields | Error {
   return copied;
 }
 
-/** A client has one set of these options for all servers that use TLS. */
+/**
+ * Returns the TLS options that all servers with TLS share, or an error if they differ. A client has
+ * only one set of them.
+ */
 export function commonTls(name: string, all: unknown[]): Fields | Error | undefined {
   const given = all.filter((tls) => tls !== undefined) as (Fields | Error)[];
   const refusal = given.find((tls) => tls instanceof Error);
   if (refusal) {
     return refusal;
   }
-  // One certificate may be a string here, and a Buffer there.
+  // Normalize before comparing: the same certificate may be a string for one server, and a Buffer
+  // for another.
   const [first, ...others] = given.map(tlsSettings);
   if (others.some((other) => !isDeepStrictEqual(other, first))) {
     return invalid(name, `tenure needs the same TLS settings for all servers; ${OWN_TLS}`);

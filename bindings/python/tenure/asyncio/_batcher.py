@@ -20,7 +20,8 @@ K = TypeVar("K", bound=Hashable)
 T = TypeVar("T")
 R = TypeVar("R")
 
-# From the work, the other kinds would wrongly tell a caller that its order was not run.
+# The exception classes that callers see unchanged once the work has their order. Any other class
+# would wrongly tell a caller that its order was not run.
 _KINDS_FROM_WORK = (Lost, Refused, Unavailable)
 _KINDS_FROM_LOCK = (*_KINDS_FROM_WORK, Busy, Closed, Invalid)
 
@@ -126,7 +127,8 @@ class Batcher(Generic[K, T, R]):
             last.add(call)
             return
         batch: _Batch[T, R] = _Batch(loop, queue)
-        # Before the task exists, since an eager one may be granted the lock at once.
+        # Add the call before creating the task, since an eager task may be granted the lock at
+        # once.
         batch.add(call)
         queue[batch] = None
         batch.task = contextvars.Context().run(loop.create_task, self._run(key, batch))
@@ -158,7 +160,7 @@ class Batcher(Generic[K, T, R]):
             results = await self._work(guard, key, orders)
             if not isinstance(results, Mapping):
                 raise _arguments.wrong_type("the work's result", "a dict by order ID", results)
-            # The work may reuse its mapping for the next batch.
+            # Copy the results, since the work may reuse its mapping for the next batch.
             return {order_id: results[order_id] for order_id in batch.taken if order_id in results}
 
     def _take(self, key: K, batch: _Batch[T, R], lock: Lock) -> None:
@@ -193,8 +195,9 @@ class Batcher(Generic[K, T, R]):
 
     def _turn_away(self, key: K, call: _Call[T, R], error: Error) -> None:
         """Postpones or fails a call whose batch did not get the lock."""
-        # One batch may be older than the call, and time out first. If the next one is unavailable
-        # too, the lock has given up early, and to join again would spin.
+        # A batch may be older than the call and time out first, so the call joins the next one. If
+        # two batches in a row are unavailable, the lock has given up early, and joining again would
+        # spin.
         if isinstance(error, Busy) or (isinstance(error, Unavailable) and not call.was_unavailable):
             self._postpone(key, call, error)
         else:
@@ -209,7 +212,8 @@ class _Call(Generic[T, R]):
     order: T
     # The end of the call's wait, on the loop's clock.
     deadline: float
-    # A cancelled caller leaves its batch only at its next step, but its reply is done at once.
+    # The future that the caller awaits. A cancelled caller leaves its batch only at its next step,
+    # but this future is done at once.
     reply: asyncio.Future[R]
     # The one batch that counts this call among its callers.
     batch: _Batch[T, R] = field(init=False)
@@ -243,7 +247,7 @@ class _Batch(Generic[T, R]):
         self.task: asyncio.Task[dict[str, R]] | None = None
         # How many calls still want an answer, whether they are waiting or taken.
         self.callers = 0
-        # A set in the order of arrival.
+        # The calls that wait for the lock, as a set in the order of arrival.
         self.waiting: dict[_Call[T, R], None] = {}
         self.taken: dict[str, _Call[T, R]] = {}
 
@@ -307,7 +311,7 @@ def _positive_wait(wait: Seconds) -> float:
     try:
         seconds = _arguments.seconds("wait", wait)
     except Invalid:
-        # Its message would allow zero.
+        # Raise the error below instead, since the caught error's message says that zero is allowed.
         seconds = 0
     if seconds == 0:
         raise Invalid(f"wait: it must be a finite time of more than zero seconds, not {wait}")
@@ -315,10 +319,13 @@ def _positive_wait(wait: Seconds) -> float:
 
 
 def _own_error(cause: BaseException, kinds: tuple[type[Error], ...], outcome: str) -> Error:
-    """A new error for one caller: of the same kind if that is listed, or else a `BatchError`."""
+    """Returns a new error for one caller.
+
+    It has the class of ``cause`` if that is in ``kinds``, and is a `BatchError` otherwise.
+    """
     error: Error
     if not isinstance(cause, Error) or type(cause) not in kinds:
-        # Without the cause's text, which may describe another customer's order.
+        # Leave out the cause's text, which may describe another customer's order.
         error = BatchError(f"the batch failed with {type(cause).__name__}, and {outcome}")
     elif isinstance(cause, Lost):
         error = type(cause)(str(cause), cause.reason)

@@ -41,7 +41,7 @@ class Client(ClientBase):
         return LockSet(native, named, self._codec)._from(self.lock_all, list(named), **options)
 
     def semaphore(self, key: Key, limit: int, **options: Unpack[OptionsWithWait]) -> Semaphore:
-        """The semaphore at this key, with so many permits."""
+        """The semaphore at this key, with ``limit`` permits."""
         semaphore = Semaphore(self._lock(key, options), key, limit, self._codec)
         return semaphore._from(self.semaphore, key, limit, **options)
 
@@ -132,7 +132,7 @@ class Client(ClientBase):
                         _decorator.check_result(function, result)
                         return result
                 except Busy:
-                    # With a guard, the error is about another lock, and the work has begun.
+                    # If `guard` is set, the work has begun, and the error is about another lock.
                     if skip_if_busy and guard is None:
                         return None
                     raise
@@ -184,7 +184,7 @@ class Client(ClientBase):
         return self
 
     async def __aexit__(self, *details: object) -> None:
-        """Closes the client. A failure of that does not replace the block's own error."""
+        """Closes the client. A failure to close does not replace the block's own error."""
         try:
             await self.close()
         except Error as failure:

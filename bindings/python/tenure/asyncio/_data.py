@@ -31,7 +31,7 @@ async def _run(call: _native.RedisCall, connection: Connection, *, is_read: bool
 
 
 async def _in_time(call: _native.RedisCall, connection: Connection, *, is_read: bool) -> Any:
-    """Gives up a request at its time limit, or when the caller is cancelled."""
+    """Sends the request and awaits its reply, until its time limit or a cancellation."""
     request = asyncio.ensure_future(connection.send(call, is_read=is_read))
     try:
         for limit in call.time_limits():
@@ -43,7 +43,7 @@ async def _in_time(call: _native.RedisCall, connection: Connection, *, is_read: 
         # A request that is not cancelled keeps its connection until it has read its own reply.
         if not request.done() and connection.can_cancel():
             request.cancel()
-        # Otherwise asyncio would log a late error as never retrieved.
+        # Retrieve any late error, which asyncio would otherwise log as never retrieved.
         request.add_done_callback(lambda ended: ended.cancelled() or ended.exception())
 
 

@@ -32,7 +32,8 @@ class Data:
     """
 
     __module__ = "tenure.asyncio"
-    # Each access makes a new one, so patching an instance must fail instead of doing nothing.
+    # Each access to `guard.data` makes a new instance, so patching one must fail instead of doing
+    # nothing.
     __slots__ = ("_guard",)
 
     def __init__(self, guard: _Block) -> None:
@@ -99,7 +100,7 @@ class Data:
 class _Block(_base.Hold, _native.AsyncBlock):
     data = _base.View(Data)
 
-    # That of the open block.
+    # The event loop of the open `async with` block; `None` outside a block.
     _loop: asyncio.AbstractEventLoop | None = None
     _watch: LossWatch | None = None
     _cancels = True
@@ -198,7 +199,7 @@ class _Block(_base.Hold, _native.AsyncBlock):
             return _data.Done()
         self._unawaited_fences += 1
 
-        # Python warns by this name if it is never awaited.
+        # Python shows this name in its warning if the coroutine is never awaited.
         async def fence() -> None:
             self._unawaited_fences -= 1
             await self._to_the_end(rest())
@@ -206,7 +207,10 @@ class _Block(_base.Hold, _native.AsyncBlock):
         return fence()
 
     async def _to_the_end(self, call: Awaitable[T]) -> T:
-        """Lets a guarded call report its own outcome, which says more than a cancellation."""
+        """Awaits a guarded call, and postpones the cancellation that a loss would cause.
+
+        The call can then report its own outcome, which says more than a cancellation.
+        """
         if self._watch is None:
             return await call
         try:
@@ -216,7 +220,7 @@ class _Block(_base.Hold, _native.AsyncBlock):
             raise
 
     async def _begin(self) -> Self:
-        """The rest of ``__aenter__``."""
+        """Begins the block. The native ``__aenter__`` returns this coroutine."""
         if self._loop is not None:
             raise RuntimeError("this guard is in use by another `async with`")
         try:
@@ -246,8 +250,9 @@ class _Block(_base.Hold, _native.AsyncBlock):
         if watch and watch.loss:
             self._held.abandon()
             if error is None or (is_only_loss and isinstance(error, asyncio.CancelledError)):
-                # The loss may have cancelled the rollback that a refusal has begun. But in a retry
-                # inside `except Refused`, that of the earlier guard would deny this one's commit.
+                # The loss may have cancelled the rollback that followed a `Refused`; if so, raise
+                # that `Refused`. It must be this guard's own: in a retry inside `except Refused`,
+                # the earlier guard's would wrongly say that this guard has written nothing.
                 if self._was_refused and (refusal := _refusal_before(error)):
                     raise refusal
                 raise watch.loss from error
@@ -351,11 +356,11 @@ class Acquiring(Coroutine[Any, Any, G], Generic[G]):
         return self._acquire.__await__()
 
     def send(self, value: Any) -> Any:
-        """As for any coroutine, so that ``create_task`` takes an acquisition."""
+        """Resumes the coroutine, so that ``create_task`` accepts an acquisition."""
         return self._acquire.send(value)
 
     def throw(self, *details: Any) -> Any:
-        """As for any coroutine."""
+        """Raises an exception inside the coroutine."""
         return self._acquire.throw(*details)
 
     def close(self) -> None:
@@ -368,7 +373,8 @@ class Acquiring(Coroutine[Any, Any, G], Generic[G]):
         try:
             return await self._guard.__aenter__()
         except BaseException:
-            # A signal's exception can come before its first line.
+            # A signal handler may raise before the first line of the guard's `_begin`, so release
+            # the lock here.
             self._guard._held.abandon()
             raise
 

@@ -24,13 +24,14 @@ _bells = weakref.WeakKeyDictionary()
 
 
 class LoopBell(Bell):
-    """The one bell of a loop."""
+    """The wake-up socket that all calls in one event loop share."""
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         super().__init__()
         self.socket.setblocking(False)
         self._listeners: dict[int, Callable[[], None]] = {}
-        # Windows' default loop watches no sockets, so a task reads there while anybody listens.
+        # The task that reads the socket while there are listeners, in a loop without `add_reader`,
+        # such as Windows' default one.
         self._reading: asyncio.Task[None] | None = None
         self.is_watched = True
         try:
@@ -39,7 +40,7 @@ class LoopBell(Bell):
             self.is_watched = False
 
     def listen(self, number: int, wake: Callable[[], None]) -> None:
-        """Calls ``wake`` when the call with this number should be polled again."""
+        """Calls ``wake`` when the call with this ID should be polled again."""
         self._listeners[number] = wake
         if not self.is_watched and self._reading is None:
             self._start_reading()
@@ -61,7 +62,7 @@ class LoopBell(Bell):
         self._reading.add_done_callback(self._after_reading)
 
     async def _read_while_needed(self) -> None:
-        # A cancelled read may have taken the byte that announced these.
+        # Wake first, since a cancelled read may have consumed the byte for calls that are ready.
         self._wake_listeners()
         while self._listeners:
             await asyncio.get_running_loop().sock_recv(self.socket, 4096)
@@ -72,7 +73,8 @@ class LoopBell(Bell):
         if not reading.cancelled():
             # Reports an error to the loop.
             reading.result()
-        # asyncio.run cancels all tasks at its end, and then waits for the releases of the others.
+        # Restart the reader if it is still needed: asyncio.run cancels all tasks at its end, and
+        # then waits while they release their locks.
         if self._listeners:
             self._start_reading()
 

@@ -13,7 +13,8 @@ from ._wait import bell_of, numbers
 
 T = TypeVar("T")
 
-# In seconds: how long a loss waits for a guarded call, whose server may never answer.
+# How many seconds a loss waits for a guarded call before it cancels the task. The call's server may
+# never answer.
 _PATIENCE = 1.0
 
 
@@ -40,11 +41,12 @@ class LossWatch:
         self._postpones = False
         self._postponed: Lost | None = None
         self._call = held.lost()
-        # This raises a loss. A task that cancels itself cannot take that back before Python 3.13.
+        # If the lease is already lost, this raises `Lost` instead of cancelling: before Python
+        # 3.13, a task that cancels itself cannot take that back.
         self._listen()
 
     def stop(self) -> bool:
-        """Returns whether the loss is the only reason why the task was cancelled."""
+        """Stops watching. Returns whether only the loss has cancelled the task."""
         self._bell.forget(self._number)
         self._call.cancel()
         if self._timer:
@@ -57,7 +59,11 @@ class LossWatch:
         return True
 
     async def postpone_for(self, call: Awaitable[T]) -> T:
-        """Awaits a call that can do no harm after a loss, and cancels the task only afterwards."""
+        """Awaits a call that is harmless after a loss, and postpones the loss's cancellation.
+
+        If the lease is lost meanwhile, the task is cancelled when the call ends, or after a grace
+        period.
+        """
         if asyncio.current_task() is not self._task:
             return await call
         self._postpones = True
@@ -67,7 +73,8 @@ class LossWatch:
             self._postpones = False
             loss, self._postponed = self._postponed, None
             if loss and not self.loss:
-                # Not at once, since the call's error may end the block without another `await`.
+                # Schedule the cancellation instead of cancelling at once, since the call's error
+                # may end the block without another `await`.
                 self._cancel_after(0, loss)
         if loss and not self.loss:
             # The task must not take another step.
