@@ -36,7 +36,7 @@ func (a *awaitedReply) isForRequests() bool { return a.conn != nil && !a.isOpeni
 // lease waits for a check with a long time limit.
 func (a *awaitedReply) isForRenewals() bool { return a.lane == renewals && !a.isCheck }
 
-// start has the awaited reply call for a health check once its timeout is over.
+// start registers the awaited reply with its node, which begins a health check if the reply takes longer than timeout.
 func (a *awaitedReply) start(timeout time.Duration) {
 	n := a.node
 	a.began = time.Now()

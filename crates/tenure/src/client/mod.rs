@@ -24,7 +24,7 @@ use crate::{
 /// any number of locks.
 ///
 /// It owns a thread with the connections, the renewals and the releases, so callers may be async on
-/// any executor, or blocking. Dropping the last handle (client, lock or guard) waits up to 250 ms
+/// any executor, or blocking. Dropping the last handle (client, lock or guard) waits up to 300 ms
 /// until queued releases are written; [`Client::close`] waits for their answers. A client in a
 /// `static` is never dropped. For it, an exit handler waits as long when `main` returns, and in
 /// [`std::process::exit`]. After a signal or `abort`, nothing waits.
