@@ -13,9 +13,9 @@ import (
 	"time"
 )
 
-// Batcher lets one hold of a lock serve all orders that wait for it in this process. Orders join a batch
-// until it is granted or full, so a lone order waits for no others. At its grant, a batch fills its vacant
-// seats with orders from the other waiting batches of its key.
+// Batcher lets one hold of a lock serve all orders that wait for it in this process. A batch asks for the lock as soon
+// as it has one order, and accepts more until it gets the lock or is full. If it has room when it gets the lock, it
+// takes orders from the key's other waiting batches.
 //
 // Create one and share it. Do not copy or change it after its first use. It needs no closing.
 type Batcher[K comparable, V, R any] struct {
@@ -53,7 +53,7 @@ func (e *BatchError) Error() string {
 	return fmt.Sprintf("tenure: the batch has failed, and the order may have been stored; repeat it with the same ID: %v", e.Cause)
 }
 
-// orderBatch is the orders that share one acquisition of the lock. It needs the mutex of its Batcher.
+// orderBatch is the orders that share one acquisition of the lock. The mutex of its Batcher protects it.
 type orderBatch[V, R any] struct {
 	waiting []*submission[V, R]
 	// callers counts the calls of Submit that still want an answer from this batch.
@@ -71,8 +71,8 @@ func (batch *orderBatch[V, R]) add(s *submission[V, R]) {
 // submission is an order in a batch, with the result that its caller waits for.
 type submission[V, R any] struct {
 	order Order[V]
-	// batch is the batch that has the order. It changes if a granted batch takes the order over, and needs the mutex of
-	// the Batcher.
+	// batch is the batch that has the order. It changes if another batch gets the lock and takes the order over. The
+	// mutex of the Batcher protects it.
 	batch   *orderBatch[V, R]
 	isTaken bool
 	// done is closed once result and err are set.
@@ -96,8 +96,8 @@ func (b *Batcher[K, V, R]) Submit(ctx context.Context, key K, id string, value V
 		return none, fmt.Errorf("tenure: submitting an order: %w: %v", ErrInvalid, err)
 	}
 	deadline := time.Now().Add(b.Wait)
-	// The first batch that this order joins needs no timer: its wait began no later than this call, and only the batch
-	// can say why that wait has failed.
+	// timeout stays nil for the first batch that this order joins. That batch began to wait no later than this call, so
+	// it gives up in time, and only it can say why its wait has failed.
 	var timeout <-chan time.Time
 	var last error
 	for ctx.Err() == nil {
@@ -128,7 +128,8 @@ func (b *Batcher[K, V, R]) Submit(ctx context.Context, key K, id string, value V
 		last = s.err
 		timeout = time.After(time.Until(deadline))
 	}
-	// The batch has not said why it is waiting, and an outage must not pass for a busy lock.
+	// ctx ended before the batch reported why it has no lock. The cause may be an outage, so return ErrUnavailable and
+	// not ErrBusy.
 	return none, fmt.Errorf("tenure: submitting an order: %w: it was withdrawn before Wait was over: %w", ErrUnavailable, ctx.Err())
 }
 
@@ -193,7 +194,8 @@ func (b *Batcher[K, V, R]) remove(key K, s *submission[V, R]) bool {
 	return true
 }
 
-// abandon gives up an order that cannot be withdrawn. It reports false if the answer has come.
+// abandon stops waiting for an order that can no longer be withdrawn. It reports false if the order already has its
+// result.
 func (b *Batcher[K, V, R]) abandon(key K, s *submission[V, R]) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -253,12 +255,14 @@ func (b *Batcher[K, V, R]) fill(key K, batch *orderBatch[V, R]) {
 	}
 }
 
-// donorsOf returns the waiting batches from which a batch fills its seats: the later ones and then the earlier ones,
-// the nearest first. The oldest orders come last, since their callers may run out of time during the work.
+// donorsOf returns the waiting batches from which a granted batch takes further orders: the later ones and then the
+// earlier ones, the nearest first. The oldest orders come last, since their callers may run out of time during the
+// work.
 func donorsOf[V, R any](batch *orderBatch[V, R], open []*orderBatch[V, R]) []*orderBatch[V, R] {
 	index := slices.Index(open, batch)
 	if index < 0 {
-		// The batch is cancelled, so its work would get a context that has ended.
+		// The batch is no longer listed, so it was cancelled. Give it no orders, since its work would get a context
+		// that has ended.
 		return nil
 	}
 	earlier := slices.Clone(open[:index])
@@ -347,8 +351,8 @@ func (s *submission[V, R]) fail(err error) {
 }
 
 var (
-	// errRepeatedID fails an order whose ID is already in its batch. It counts as a timeout, since a caller gets it
-	// only if no later batch takes the order in time.
+	// errRepeatedID fails an order whose ID is already in its batch. It matches context.DeadlineExceeded, so Submit
+	// moves the order to a later batch, and returns this error only if none takes the order in time.
 	errRepeatedID = fmt.Errorf("tenure: submitting an order: %w: a batch has taken another call with this ID: %w",
 		ErrBusy, context.DeadlineExceeded)
 	errGoexit = errors.New("the work has called runtime.Goexit")

@@ -214,8 +214,8 @@ func (c *Client) unreleased() []*Guard {
 // closeWhenDropped runs in the background, and disconnects a client once that is garbage collected. Guards, waits and releases all
 // refer to their client, so a collected client has none.
 //
-// It also sets the timers of all leases anew after the machine was suspended, since Go's timers have stood
-// still meanwhile.
+// It also resets the timers of all leases after the machine was suspended, since Go's timers stand still during a
+// suspend.
 func closeWhenDropped(client weak.Pointer[Client], closed context.Context, links servers) {
 	began, beganByLease := time.Now(), clock.Now()
 	var known time.Duration

@@ -20,7 +20,7 @@ func checkDataClient(rdb redis.UniversalClient) error {
 	if isNil(rdb) {
 		return errors.New("the Redis client is nil")
 	}
-	// Recognize a Ring by its method, so that a type which embeds one counts too.
+	// Recognize a Ring by its Options method, so that a type which embeds a Ring is refused too.
 	if _, isRing := rdb.(interface{ Options() *redis.RingOptions }); isRing {
 		return errors.New("a Ring may keep the data on another server than the lock; use a client of the lock's server")
 	}
@@ -34,15 +34,16 @@ func (m notColocated) Error() string {
 	return fmt.Sprintf("%.200q and %.200q %s; %s", m.first, m.other, m.why, wire.HashTagAdvice)
 }
 
-// checkColocation returns nil if all keys are certain to be on one server, and [misplaced] if they may not be. Any other
-// error says that it could not find out.
+// checkColocation returns nil if all keys are certain to be on one server, and [notColocated] if they may not be. Any
+// other error says that it could not find out.
 func (c *Client) checkColocation(ctx context.Context, rdb redis.UniversalClient, keys []string) error {
 	first := keys[0]
 	other := slices.IndexFunc(keys, func(key string) bool { return wire.HashedPart(key) != wire.HashedPart(first) })
 	if other < 0 {
 		return nil
 	}
-	// A ClusterClient may also divide the slots among independent servers. With sentinels, it has one primary.
+	// Compare the slots for a ClusterClient too, since it may divide them among independent servers. That does not
+	// apply with sentinels, where it has one primary.
 	_, routesBySlot := rdb.(interface{ Options() *redis.ClusterOptions })
 	if c.isCluster || routesBySlot && c.primary.MasterName == "" {
 		if i := slices.IndexFunc(keys, func(key string) bool { return wire.KeySlot(key) != wire.KeySlot(first) }); i >= 0 {
@@ -60,8 +61,8 @@ func (c *Client) checkColocation(ctx context.Context, rdb redis.UniversalClient,
 	return err
 }
 
-// suspectProxy returns why the lock's address may have several servers behind it, or "". It applies the test that the
-// transport uses before it batches requests, and asks no more once the server has passed.
+// suspectProxy returns why the lock's address may be a proxy with several servers behind it, or "". It applies the test
+// that the transport uses before it batches requests. Once the server has passed that test, it is not asked again.
 func (c *Client) suspectProxy(ctx context.Context, key string) (doubt string, _ error) {
 	if c.avoidsBatches {
 		return "batches are turned off", nil

@@ -55,7 +55,7 @@ func (d Data) ReadAll(ctx context.Context, commands ...[]any) ([]*redis.Cmd, err
 	if err != nil && err != redis.Nil {
 		return nil, err
 	}
-	// The script makes a list only for several commands.
+	// The script returns a single command's reply bare, and a list only for several commands.
 	values := []any{reply}
 	if len(commands) > 1 {
 		values, _ = reply.([]any)
@@ -94,7 +94,8 @@ func (d Data) Commit(ctx context.Context, queue func(redis.Pipeliner)) error {
 	if err != nil {
 		return err
 	}
-	// All sets have their guards in the order of the keys, so two commits cannot wait for each other.
+	// Wait for each guard's running commit. Every set has its guards in the order of their keys, so two commits cannot
+	// deadlock here.
 	for _, guard := range d.leases {
 		if !guard.commits.enter(ctx) {
 			return d.leases.failure(committing, errNoAnswer, endOf(ctx))
@@ -113,8 +114,8 @@ func (d Data) Commit(ctx context.Context, queue func(redis.Pipeliner)) error {
 	return err
 }
 
-// check fails if d has no lock, or if the outcome of an earlier commit is unknown. It precedes all other checks, since
-// ErrRefused and ErrInvalid would invite a repeat of work that may be stored.
+// check fails if d has no lock, or if the outcome of an earlier commit is unknown. It must run before all other checks:
+// their ErrRefused or ErrInvalid would invite the caller to repeat work that may already be stored.
 func (d Data) check(operation string) error {
 	if len(d.leases) == 0 {
 		return fmt.Errorf("tenure: %w: this Data has no lock; get it from a guard", ErrInvalid)
@@ -142,7 +143,8 @@ type commitOrder struct {
 func (c *commitOrder) enter(ctx context.Context) bool {
 	// The channel is made on demand, since many holders never commit.
 	c.creation.Do(func() { c.running = make(chan struct{}, 1) })
-	// Try without ctx first. A lost lease has ended ctx too, and its commit must still go on to get ErrRefused.
+	// Try without ctx first. A lost lease also cancels ctx, and its commit should then fail with ErrRefused, not with
+	// the context's error.
 	select {
 	case c.running <- struct{}{}:
 		return true
@@ -168,8 +170,8 @@ func (ownConnections) client() redis.UniversalClient { return closedClient() }
 func (ownConnections) prepare(call *wire.GuardedCall) error { return call.Measure() }
 
 func (o ownConnections) send(ctx context.Context, call *wire.GuardedCall) (any, error) {
-	// Resend only during the first half of the receipt's TTL, which leaves the other half for the way to the server.
-	// The lease clock also counts a suspend.
+	// Resend only during the first half of the receipt's TTL, so that a copy has the other half to reach the server.
+	// Use the lease clock, since it keeps running while the machine is suspended.
 	lastResend := clock.Now().Add(wire.ReceiptTTL / 2)
 	value, err := o.transport.SendData(ctx, call, func() bool { return clock.Now() < lastResend })
 	if errors.As(err, new(wire.Rejection)) && strings.Contains(err.Error(), "ACL") {
@@ -182,7 +184,7 @@ func (o ownConnections) send(ctx context.Context, call *wire.GuardedCall) (any, 
 // that collects a commit's commands.
 var closedClient = sync.OnceValue(func() *redis.Client {
 	options := redis.Options{Network: "unix", Addr: "unused", Protocol: 2}
-	// Otherwise go-redis looks the address up in DNS.
+	// Turn maintenance notifications off, or go-redis would look the address up in DNS.
 	options.MaintNotificationsConfig = &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
 	rdb := redis.NewClient(&options)
 	_ = rdb.Close()

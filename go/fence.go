@@ -93,8 +93,8 @@ func (l leases) fence(ctx context.Context, given any, dialect sqlfence.Dialect) 
 	return err
 }
 
-// claim runs the statements of a fence, and turns their error into one for the caller. An error that a retry may avoid
-// wraps the argument temporary.
+// claim runs the statements of a fence, and turns their error into one for the caller. If a retry may help, the
+// returned error wraps the one given as temporary.
 func (l leases) claim(temporary error, runStatements func() error) error {
 	if err := l.check(fencing); err != nil {
 		return err
@@ -110,8 +110,9 @@ func (l leases) claim(temporary error, runStatements func() error) error {
 		g.lose(err)
 		g.mu.Unlock()
 	}
-	// Check the leases again while the rows are locked: a later holder may have rolled back, or its row may have been
-	// deleted. A loss also ends the context, and the driver then reports only the cancellation.
+	// Check the leases again while the rows are locked. The table may not show a later holder, if that has rolled back
+	// or its row was deleted. A lost lease also takes precedence over err: the loss ends the context, so the driver
+	// reports only a cancellation.
 	if refused := l.refusal(); refused != nil || err == nil {
 		return refused
 	}

@@ -4,8 +4,9 @@ package tenure
 // head start, also orders the server's queue. So of many callers only the best need an entry there, and the others cost
 // the server nothing.
 //
-// The order stays exact if the next caller has joined before the holder's release. The two use different
-// connections, so the release waits for that join. One more caller is admitted, so that it seldom has to.
+// To keep the exact order, the next caller must join the server's queue before the holder releases the lock. The join
+// and the release use different connections, so the release waits for the join. The gate admits one spare caller in
+// advance, so that this wait is rare.
 
 import (
 	"container/heap"
@@ -22,11 +23,11 @@ type gate struct {
 	// rank.
 	admitted                []*caller
 	outside, patientOutside byRank
-	// room is how many callers could get the lock next, and so how many of a crowd are admitted. Each grant of a share
-	// raises it, up to what the lock can hold.
+	// room is how many callers could get the lock next, and so about how many are admitted when many wait. Each grant
+	// of a share raises it, up to the number of holders that the lock allows.
 	room int
-	// wasCrowd says that the local queue has had more than [overload.Crowd] callers since it was last empty. It stays
-	// set that long, since callers that were admitted together would swap positions.
+	// wasCrowd says that the local queue has had more than [overload.Crowd] callers since it was last empty. Clearing
+	// it sooner would admit the remaining callers all at once, and their requests could reach the server out of order.
 	wasCrowd bool
 }
 
@@ -103,8 +104,9 @@ func (q *localQueue) nextToAdmit() *caller {
 	if best == nil || q.positionOf(best) < q.width() {
 		return best
 	}
-	// Admit a patient caller, which has a long timeout, unless another is admitted ahead of it. Without an entry, it
-	// could be overtaken by a patient caller of another client.
+	// Admit the best patient caller (one with a long timeout) beyond the usual limit, unless an admitted patient caller
+	// ranks before it. Without an entry in the server's queue, it could be overtaken by a patient caller of another
+	// client.
 	isPatient := func(c *caller) bool { return c.isPatient }
 	if patient != nil && !slices.ContainsFunc(q.admitted[:q.positionOf(patient)], isPatient) {
 		return patient
@@ -116,7 +118,7 @@ func (q *localQueue) nextToAdmit() *caller {
 func (q *localQueue) width() int {
 	switch {
 	case q.lock.client.isQuorum():
-		// More callers would split each other's votes.
+		// Admit no spare caller, since simultaneous attempts would split the servers' votes.
 		return q.room
 	case q.isOverloaded():
 		// Admit no spare caller. Most callers with a queue entry would leave unserved, and their scripts would make a
@@ -145,8 +147,9 @@ func (q *localQueue) letIn(who *caller) {
 	if who.admission == nil {
 		return
 	}
-	// While callers draw random head starts, the exact order matters only to patient callers, and to shares that a
-	// writer would shut out.
+	// Set who.joined, which makes a release wait until this caller has joined the server's queue. Skip that while
+	// callers get random head starts: the exact order then matters only to patient callers, and to shares that a writer
+	// would shut out.
 	areDrawing := q.isOverloaded() && (q.overload.HasDrawn() || who.hasHeadStart())
 	if !q.lock.client.isQuorum() && (who.isPatient || q.lock.isShare() || !areDrawing) {
 		who.joined = make(chan struct{})
@@ -165,8 +168,9 @@ func (g *gate) pendingJoins() (joins []chan struct{}) {
 	return joins
 }
 
-// doubtPatience ends the preferred admission of patient callers that may still be cancelled. It is called when a caller
-// with a long or no deadline has given up: similar callers may all be about to leave, at two scripts each.
+// doubtPatience moves the patient callers that can still be cancelled to the ordinary heap, so that they are no longer
+// admitted early. It is called when a caller with a long or no deadline has given up. Similar callers may all be about
+// to leave, and each admitted one costs the server two scripts.
 func (g *gate) doubtPatience() {
 	for _, who := range slices.Clone(g.patientOutside) {
 		if who.limit != overload.SurelyUnlimited {

@@ -40,7 +40,7 @@ type Guard struct {
 	trustedUntil, holdEnd clock.Instant
 	// maxHold is the setting that holdEnd comes from. For a guard of a set, that is the set's setting and not its lock's.
 	maxHold time.Duration
-	// renewAt is when the next renewal is due. It has the value never while a renewal is under way, and with
+	// renewAt is when the next renewal is due. It is set to the constant never while a renewal is under way, and with
 	// ManualRenewal.
 	renewAt clock.Instant
 	// fenceDue is the time from which the next renewal also extends the fence key.
@@ -77,7 +77,8 @@ func newGuard(ctx context.Context, granted *grant, began time.Duration) *Guard {
 		g.renewAt = never
 	}
 	if granted.isUnconfirmed {
-		// The client that handed the lock over has set the fence key's retention, so let the first renewal extend it.
+		// The fence key's TTL was chosen by the client that handed the lock over, and may not suit this lease. So let
+		// the first renewal extend the fence key.
 		g.fenceDue = sent
 	}
 	g.beginHolds(options)
@@ -89,7 +90,7 @@ func newGuard(ctx context.Context, granted *grant, began time.Duration) *Guard {
 	return g
 }
 
-// beginHolds lets MinHold and MaxHold count from now.
+// beginHolds starts the periods of MinHold and MaxHold.
 func (g *Guard) beginHolds(options Options) {
 	if options.MaxHold > 0 {
 		g.maxHold = options.MaxHold
@@ -163,8 +164,8 @@ func (g *Guard) Extend(ctx context.Context, ttl time.Duration) error {
 // It returns [ErrLost] at once if the lease had ended before. After [ErrUnavailable], the client
 // repeats the release in the background.
 //
-// Pass the context of the work. If that has ended, the holder counts as one that has run out of time.
-// Three of those in a row show that the lock is overloaded.
+// Pass the context of the work. If it has ended, and the holder had waited in the lock's queue, the release tells the
+// server that the holder ran out of time. After three such reports in a row, the server treats the lock as overloaded.
 //
 // The nil guard of a failed acquisition has nothing to release, and returns nil.
 func (g *Guard) Release(ctx context.Context) error {
@@ -185,8 +186,8 @@ func (g *Guard) Release(ctx context.Context) error {
 	return g.result
 }
 
-// noteCutOff lets the release report a timeout to the server, which detects overload by it, if the holder's context has
-// ended before its lease.
+// noteCutOff marks the release as a timeout if the holder's context has ended while its lease was still valid. The
+// server detects overload from such reports.
 func (g *Guard) noteCutOff(ctx context.Context) {
 	if ctx == nil || ctx.Err() == nil {
 		return
@@ -217,7 +218,8 @@ func (g *Guard) end(why string) (answered <-chan error, loss error, isFirst bool
 	g.isReleased = true
 	loss = g.checkClock()
 	if loss != nil {
-		// A minimum hold is no reason to keep a lock that may have had another holder.
+		// The lease was lost, so another client may have held the lock since. Drop the MinHold, which would keep the
+		// key after the release.
 		g.release.cooling = ""
 	}
 	g.release.endsHold = loss == nil
@@ -225,7 +227,7 @@ func (g *Guard) end(why string) (answered <-chan error, loss error, isFirst bool
 	g.finish(errors.New(why))
 	g.timer.Stop()
 	answered = g.release.start(g.values, g.longestTTL)
-	// Forget the guard only after its release has started, so that Close finds one or the other.
+	// Forget the guard only after its release has started, so that Close always finds either the guard or the release.
 	g.lock.client.forget(g)
 	return answered, loss, true
 }
@@ -253,7 +255,7 @@ func (g *Guard) lose(why error) {
 	if g.loss != nil {
 		return
 	}
-	// Count the loss first, so that a holder that sees it finds it in the metrics.
+	// Update the metric first, so that it already includes the loss when the holder learns of it.
 	g.lock.meter.count(leaseLost)
 	g.finish(why)
 	client := g.lock.client

@@ -24,7 +24,8 @@ func (g *Guard) Read(ctx context.Context, rdb redis.UniversalClient, command ...
 // The client must reach the lock's server and database, and cannot be a [redis.Ring]. To follow a failover
 // promptly, it needs the settings in docs/guarded-writes.md.
 //
-// Nothing orders these commits, so release the lock after [ErrUnavailable].
+// Unlike those of [Data.Commit], these commits are not kept in order, so a delayed one could overwrite a later one.
+// Release the lock after [ErrUnavailable].
 func (g *Guard) Commit(ctx context.Context, rdb redis.UniversalClient, queue func(redis.Pipeliner)) error {
 	return leases{g}.commit(ctx, usersClient{rdb}, queue)
 }
@@ -160,7 +161,8 @@ func (l leases) sendCommit(ctx context.Context, route dataRoute, call *wire.Guar
 	if replicated, isReplicated := outcome.(transport.Replicated); isReplicated {
 		outcome = replicated.Reply
 	} else if err == nil && client.replicas > 0 {
-		// Wait even if a command has failed, since its error promises that the earlier commands were applied.
+		// Wait for the replicas even if one of the commit's commands has failed, since that error tells the caller that
+		// the earlier commands were applied.
 		err = awaitReplicas(ctx, confirmer)
 	}
 	if err == nil {
@@ -172,9 +174,9 @@ func (l leases) sendCommit(ctx context.Context, route dataRoute, call *wire.Guar
 	return nil
 }
 
-// send sends a guarded call with a time limit: the shortest TTL, but at least minDataLimit. The lease would not end the
-// call, since it is still renewed while the connection for data may be dead. Unless go-redis has ContextTimeoutEnabled,
-// only its ReadTimeout interrupts a request.
+// send sends a guarded call with a time limit: the shortest TTL, but at least minDataLimit. Without it, a call on a
+// dead connection could hang while renewals keep the lease alive. Unless go-redis has ContextTimeoutEnabled, only its
+// ReadTimeout interrupts a request.
 func (l leases) send(ctx context.Context, route dataRoute, call *wire.GuardedCall) (any, error) {
 	limit := maxSpan
 	for _, guard := range l {
@@ -184,9 +186,11 @@ func (l leases) send(ctx context.Context, route dataRoute, call *wire.GuardedCal
 	limited, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	value, err := sendGuarded(limited, route, call)
-	// The socket's deadline can fire before the context's timer, so limited.Err may still be nil.
+	// Compare the time and do not ask limited.Err, which may still be nil: the socket's deadline can fire before the
+	// context's timer.
 	hasExpired := !time.Now().Before(deadline)
-	// The error of this deadline must not pass for that of the caller's context.
+	// If our own time limit has expired, do not wrap DeadlineExceeded. The caller would think that its context had
+	// ended.
 	if errors.Is(err, context.DeadlineExceeded) && hasExpired && ctx.Err() == nil {
 		cause := fmt.Errorf("%v got no answer within %v: %v", route, limit, err)
 		return nil, &transport.Failure{Outcome: transport.OutcomeOf(err), Cause: cause}
@@ -219,7 +223,8 @@ func sendGuarded(ctx context.Context, route dataRoute, call *wire.GuardedCall) (
 func awaitReplicas(ctx context.Context, confirmer transport.Confirmer) error {
 	isConfirmed, err := confirmer.Confirm(ctx)
 	if err != nil {
-		// Without %w, since a confirmation that was not sent says nothing about the commit.
+		// Do not wrap err. If it says that the confirmation was not sent, the caller would wrongly conclude that the
+		// commit was not sent either.
 		return fmt.Errorf("the replicas have not confirmed it: %v", err)
 	}
 	if !isConfirmed {
@@ -285,8 +290,9 @@ func (l leases) explain(ctx context.Context, operation string, route dataRoute, 
 	}
 }
 
-// explainMissingGrant returns the error for a call whose server lacks the grant. To tell a lost lease from a wrong
-// server, it extends the leases at the lock's own server, whose answer also ends a lost lease.
+// explainMissingGrant returns the error for a call whose server lacks the grant. Either a lease is lost, or the call
+// has reached the wrong server. To find out which, it extends the leases at the lock's own server, which also ends any
+// lease that is lost.
 func (l leases) explainMissingGrant(ctx context.Context, operation string, route dataRoute, missing wire.MissingGrant) error {
 	err := lossFirst(concurrently(len(l), func(i int) error { return l[i].Extend(ctx, l[i].lock.options.TTL) }))
 	if refused := l.refusal(); refused != nil {
@@ -319,7 +325,7 @@ func collectCommands(rdb redis.UniversalClient, queue func(redis.Pipeliner)) ([]
 	}
 	var commands [][]any
 	for _, command := range pipe.Cmds() {
-		// Queued commands get no reply. Without an error, the zero value would pass for one.
+		// These commands never get a reply. Set an error on each, or the user could mistake its zero value for a reply.
 		command.SetErr(errNoReply)
 		commands = append(commands, command.Args())
 	}

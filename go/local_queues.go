@@ -20,12 +20,12 @@ type localQueues struct {
 	usages map[string]*usage
 }
 
-// maxIdleQueues is the most local queues that are kept without users. It bounds the memory when callers time out at
-// ever new keys. A lock whose local queue is worth keeping has another caller before so many other locks have had a
-// timeout.
+// maxIdleQueues is the most local queues that are kept without users. It bounds the memory when callers keep timing out
+// at new keys. It is large enough that a lock in real demand gets its next caller before its local queue is evicted.
 const maxIdleQueues = 4096
 
-// lockID tells the locks of one client apart. A whole Lock is so large that a map would allocate for it.
+// lockID is the map key that identifies a lock within one client. Lock itself is too large for that: a map would
+// allocate for each such key.
 type lockID struct {
 	key     string
 	options Options
@@ -52,21 +52,23 @@ func (all *localQueues) report(r *release) wire.Timeouts {
 	if !r.hasTimedOut && all.byLock[r.lock.id()] == nil {
 		return wire.Timeouts{}
 	}
-	// The local queue in which a holder has waited may be gone, and the next caller must learn from its timeout.
+	// The local queue in which a holder waited may be gone by now. Create it again, so that the next caller benefits
+	// from the record of this timeout.
 	q := all.findOrAdd(r.lock)
 	defer q.dropIfUnused()
 	at := time.Now()
 	if !r.hasTimedOut {
 		return q.overload.Report(at, q.callers(), 0)
 	}
-	// The timeout of a waiter was recorded when it left.
+	// Record only a holder's timeout. An undo comes from a waiter, whose timeout was recorded when it left.
 	if !r.isUndo {
 		q.recordTimeoutAfter(r.wait.span, r.wait.limit)
 	}
 	return q.overload.Report(at, q.callers(), r.wait.span)
 }
 
-// close drops the local queues that are kept without users, now and later.
+// close drops the local queues that have no users. After it, each remaining one is dropped as soon as its last user
+// leaves.
 func (all *localQueues) close() {
 	all.mu.Lock()
 	defer all.mu.Unlock()

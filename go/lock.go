@@ -183,7 +183,7 @@ func checkTTL(ttl time.Duration) error {
 }
 
 var defaultLabel = sync.OnceValue(func() string {
-	// Without a host name, the process id alone must do.
+	// Ignore the error: without a host name, the label has only the process ID.
 	host, _ := os.Hostname()
 	pid := fmt.Sprintf("/%d", os.Getpid())
 	return host[:min(len(host), wire.MaxLabelBytes-len(pid))] + pid

@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// Metrics counts what the locks of one or more clients do, for each [Options.Class]. Give it to
-// [WithMetrics], and let your exporter call [Metrics.Snapshot]. A client never calls the exporter, so
-// that can neither delay a renewal nor miss a count.
+// Metrics counts what the locks of one or more clients do, for each [Options.Class]. Give it to [WithMetrics], and let
+// your exporter call [Metrics.Snapshot]. A client never calls the exporter, so a slow exporter can neither delay a
+// renewal nor miss a count.
 //
 // The zero value is ready to use. Goroutines may share it, and must not copy it.
 type Metrics struct {
@@ -192,8 +192,8 @@ func (m *meter) countAttempt(err error) {
 	}
 }
 
-// countCall counts an acquiring call as granted or refused, by its error. A cancelled call counts as busy: it may get
-// [ErrUnavailable], but shows no outage.
+// countCall records an acquiring call as granted or refused, by its error. A cancelled call is recorded as busy even if
+// it got [ErrUnavailable], since a cancellation is no sign of an outage.
 func (m *meter) countCall(err error) {
 	switch {
 	case m == nil:
@@ -206,8 +206,8 @@ func (m *meter) countCall(err error) {
 	}
 }
 
-// countRelease counts a release as confirmed or as a loss, by its result. The lease must not be known to be lost
-// already.
+// countRelease records a release as confirmed or as a loss, by its result. Do not call it for a lease that was already
+// known to be lost, since that loss has been counted.
 func (m *meter) countRelease(result error, held time.Duration) {
 	if result == nil {
 		m.measure(leaseReleased, held)

@@ -105,7 +105,8 @@ func (c *Client) checkSettings(options redis.UniversalOptions) error {
 	for _, address := range options.Addrs {
 		_, _, err := net.SplitHostPort(address)
 		isURL := strings.Contains(address, "://") || strings.ContainsAny(address[1:], "@,?")
-		// A Dialer may have names of its own, and a path is a Unix socket.
+		// Require HOST:PORT, with two exceptions: the path of a Unix socket, and a name without a port for the user's
+		// own Dialer.
 		isSocket := address[0] == '/' || c.options.Network == "unix"
 		if !isSocket && (isURL || err != nil && options.Dialer == nil) {
 			return errors.New("each address in Addrs must be HOST:PORT; for a URL, call OpenURL")
@@ -168,8 +169,8 @@ func (e endpoint) open(more []ClientOption) (*Client, error) {
 func openNodes(given *redis.ClusterOptions, more []ClientOption) (*Client, error) {
 	options := connect.Convert[redis.UniversalOptions](given)
 	options.IsClusterMode = true
-	// go-redis replaces a nil NewClient with its own constructor. Ignore that default, which would bring go-redis's
-	// dialer.
+	// go-redis replaces a nil NewClient with redis.NewClient. Treat that as unset, or each node would get go-redis's
+	// dialer in place of ours.
 	if reflect.ValueOf(given.NewClient).Pointer() == reflect.ValueOf(redis.NewClient).Pointer() {
 		return Open(options, more...)
 	}
@@ -209,8 +210,8 @@ func OpenQuorum[Model redis.UniversalClient](models []Model, more ...ClientOptio
 func openVoters(endpoints []endpoint, more []ClientOption) (c *Client, err error) {
 	var configs []quorum.ServerConfig
 	for _, server := range endpoints {
-		// Each server gets a Client for its connection settings. All other settings are the same, so the last Client is
-		// the one that is returned.
+		// Build a Client for each server, to get that server's connection settings. All other settings are the same, so
+		// the last of these Clients is started and returned.
 		c, err = configure(server.options, slices.Concat(server.own, more))
 		if err != nil {
 			return nil, err
@@ -287,7 +288,8 @@ func parseURL(address string) (endpoint, error) {
 	if err != nil || strings.Contains(parsed.Host, ",") || parsed.Fragment != "" {
 		return endpoint{}, malformed
 	}
-	// go-redis would connect to localhost for a missing host, and drop the host before a socket's path.
+	// Require a host, except for a Unix socket, which must have none. go-redis would silently use localhost for a
+	// missing host, and ignore a host before a socket's path.
 	if isSocket := parsed.Scheme == "unix"; isSocket != (parsed.Hostname() == "") {
 		return endpoint{}, malformed
 	}
@@ -305,8 +307,8 @@ func parseURL(address string) (endpoint, error) {
 	parsed.RawQuery = parameters.Encode()
 	given, err := redis.ParseURL(parsed.String())
 	if err != nil {
-		// Ignoring an unknown parameter, such as a prefix of the keys, could give a lock two holders. The error of
-		// go-redis is left out, since it may quote a part of the password.
+		// Refuse an unknown parameter: ignoring one, such as a key prefix, could give a lock two holders. Leave out the
+		// error of go-redis, since it may quote a part of the password.
 		return endpoint{}, fmt.Errorf("tenure: %w: the URL has an unknown parameter or a bad value; it may have replicas=N, "+
 			"batch=no, durable=yes, and what redis.ParseURL of go-redis %s accepts", ErrInvalid, redis.Version())
 	}

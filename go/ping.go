@@ -15,16 +15,17 @@ import (
 // Ping returns nil if locks can be acquired now. Call it at start-up, since opening a client connects to
 // nothing, or in a health check.
 //
-// It acquires and releases a lock such as tenure:{ping} at the primary, at every shard of a cluster, or at a
-// majority of a quorum. So it proves the login, the permissions for commands, and the replicas of [WithReplicas],
-// but not that the user may access the program's own keys. It makes one attempt, with the errors of
-// [Lock.TryAcquire]. Other clients that ping do not make it fail.
+// It acquires and releases a lock such as tenure:{ping} at the primary, at every shard of a cluster, or at a majority
+// of a quorum. So it tests the login, the permissions for commands, and the replicas of [WithReplicas], but not whether
+// the user may access the program's own keys. It makes one attempt, with the errors of [Lock.TryAcquire]. Other clients
+// that ping do not make it fail.
 func (c *Client) Ping(ctx context.Context) error {
 	// The first ping also makes the client find its primaries.
 	if err := c.pingAt(ctx, pingKey); err != nil || !c.isCluster {
 		return err
 	}
-	// Slots without a primary count as one more shard, whose attempt fails.
+	// Pick one key for each further primary. Slots without a primary share the address "", so one of them is tried too,
+	// and fails.
 	seen := map[string]bool{c.primary.PrimaryOf(pingKey): true}
 	var keys []string
 	for _, key := range pingKeysBySlot() {
@@ -42,8 +43,8 @@ func (c *Client) Ping(ctx context.Context) error {
 func (c *Client) pingAt(ctx context.Context, key string) error {
 	guard, err := c.uncountedLock(key, Options{}).TryAcquire(ctx)
 	if errors.Is(err, ErrBusy) {
-		// A busy lock proves no write, so try a random key. Random keys are only the fallback, since each leaves a
-		// fence key behind.
+		// The key is held, probably by another ping. A refusal does not show that we can write, so try again with a
+		// random key. Random keys are only the fallback, since each leaves a fence key behind.
 		guard, err = c.uncountedLock(key+":"+rand.Text(), Options{}).TryAcquire(ctx)
 	}
 	if err == nil {

@@ -1,9 +1,11 @@
 package tenure
 
-// A quorum has no queue. The first caller of a local queue polls, and hears only of its own client's releases.
+// A quorum has no queue at its servers. So the first caller of a local queue polls, and is woken early only by a
+// release of its own client.
 //
-// If a holder asks again at once, its lock is free for one round trip, which polls nearly always miss. So a client
-// that has had more than half of a lock's time leaves a gap, and one that has had less races for that round trip.
+// If a holder asks again right after its release, the lock is free for just one round trip, which polls nearly always
+// miss. Two rules keep that fair. A client that has held the lock more than half of the time now and then leaves it
+// free, for a "gap". A client that has held it less polls rapidly to hit that round trip, in a "race".
 
 import (
 	"context"
@@ -14,16 +16,16 @@ import (
 
 // usage is what a client of a quorum remembers of a lock between calls, in order to share it fairly with other clients.
 type usage struct {
-	// lead is for how much longer the client had held the lock than not, at the time asOf.
+	// lead is the time for which this client has held the lock, less the time for which it has not, up to asOf.
 	lead time.Duration
 	asOf time.Time
-	// allowance is the lead at which the client leaves the lock free for a gap. It doubles with each gap, until a rival
-	// shows itself.
+	// allowance is the value of lead at which the client leaves the lock free for a while. It doubles each time, up to
+	// maxLeadAlone, and is reset when a rival refuses an attempt.
 	allowance time.Duration
 	gapEnd    time.Time
 
-	// holder is the value at the key that has refused the last attempt. raceBegan is when it was seen to follow another
-	// value with the same label, which shows that one client keeps retaking the lock.
+	// holder is the value at the key that refused the last attempt. raceBegan is when that value was seen to replace
+	// another with the same label, which shows that one client keeps retaking the lock. Rapid polling starts then.
 	holder    string
 	raceBegan time.Time
 }
@@ -52,8 +54,8 @@ func (u *usage) recordHold(held time.Duration) {
 func (u *usage) recordRefusal(holder string, attempts int) time.Duration {
 	u.advance(0)
 	u.allowance = maxLead
-	// Race only against a client that retakes its own lock. If clients that take turns raced too, a crowd of them would
-	// flood the servers.
+	// Start a race (rapid polling) only if the key has a new value with the same label, so that one client is retaking
+	// its own lock. If clients also raced while the lock changes hands, many of them would flood the servers.
 	if u.holder == "" || wire.LabelOf(holder) != wire.LabelOf(u.holder) {
 		u.raceBegan = time.Time{}
 	} else if holder != u.holder {
@@ -63,19 +65,21 @@ func (u *usage) recordRefusal(holder string, attempts int) time.Duration {
 	if u.lead > 0 {
 		return jittered(shortPoll)
 	}
-	// The pause grows both with the number of attempts and with the age of the race. It starts short, since most holds
-	// are short.
+	// Start with a short pause, since most holds are short. Lengthen it with the number of attempts and with the time
+	// since rapid polling began.
 	racing := minRacePause + u.asOf.Sub(u.raceBegan)/raceSlowdown
 	return jittered(min(time.Duration(attempts)*pollStep, racing, shortPoll))
 }
 
-// usageOf returns the usage of a key. If there is none, it creates one that begins held ago. It needs all.mu.
+// usageOf returns the usage of a key. If there is none, it creates one that starts in the past by the duration held. It
+// needs all.mu.
 func (all *localQueues) usageOf(key string, held time.Duration) *usage {
 	u := all.usages[key]
 	if u != nil {
 		return u
 	}
-	// Forget all usages when there are too many. That only delays a gap or a race.
+	// Forget all usages when there are too many. That costs only a little fairness, until the client has learnt them
+	// again.
 	if all.usages == nil || len(all.usages) >= maxIdleQueues {
 		all.usages = map[string]*usage{}
 	}
@@ -90,7 +94,8 @@ func (c *caller) quorumPoll(holder string) time.Duration {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if wire.LabelOf(holder) == c.lock.options.Label {
-		// Probably this client's own holder, whose release ends the pause.
+		// The label is our own, so this client probably holds the lock itself. Just poll, since its release wakes the
+		// next caller anyway.
 		return jittered(min(time.Duration(c.requests)*pollStep, shortPoll))
 	}
 	return q.usageOf(c.lock.key, 0).recordRefusal(holder, c.requests)
@@ -104,7 +109,8 @@ func (c *caller) awaitOwnHolder(ctx context.Context) {
 	c.queue.hasHolder = false
 	c.queue.mu.Unlock()
 	if follows {
-		// If the wait ends meanwhile, no attempt follows.
+		// Ignore the result: if the context ends or the client closes meanwhile, run notices that before it sends an
+		// attempt.
 		_ = c.sleep(ctx, shortPoll)
 	}
 }
@@ -145,22 +151,25 @@ func (all *localQueues) passOn(l *Lock, held time.Duration) {
 
 const (
 	pollStep = 5 * time.Millisecond
-	// minRacePause is the first pause of a race, about one round trip. The pause grows by the race's age divided by
-	// raceSlowdown, so a long hold costs about 150 further attempts.
+	// minRacePause is the first pause, about one round trip, when a client polls rapidly against a holder that keeps
+	// retaking the lock. The pause grows by the time spent polling divided by raceSlowdown, so a long hold costs about
+	// 150 further attempts.
 	minRacePause = time.Millisecond
 	raceSlowdown = 32
 	// gapForRivals is how long a client leaves the lock free for others. It is the longest pause between two tries of
 	// redsync.
 	gapForRivals = 250 * time.Millisecond
-	// maxLead is the lead at which a client with known rivals leaves a gap. It leaves a rival that comes at the end of
-	// the gap as much time again.
+	// maxLead is by how much a client with known rivals may have held the lock longer than not, before it leaves the
+	// lock free for gapForRivals. It is twice that gap, so a rival that comes at the gap's end still gets as much time
+	// again.
 	maxLead = 2 * gapForRivals
-	// maxLeadAlone is the lead at which a client that has seen no rival leaves a gap, for rivals that have never got
-	// the lock. redsync gives up after about 4.7 s.
+	// maxLeadAlone replaces maxLead for a client that has seen no rival. Such a client still leaves the lock free now
+	// and then, since it cannot see rivals that never get the lock. redsync gives up after about 4.7 s.
 	maxLeadAlone = 4 * time.Second
-	// maxLag bounds a negative lead: it is the most time without the lock that a client makes up for.
+	// maxLag is how far usage.lead may fall below zero. It limits how much time without the lock a client may later
+	// make up for.
 	maxLag = time.Second
-	// briefHold is the length below which a hold does not count while no rival is known. Between such holds, a lock is
-	// free often enough for a rival to show itself.
+	// briefHold is the length below which a hold is not added to usage.lead while no rival is known. Between such
+	// holds, the lock is free often enough for a rival to get it.
 	briefHold = 10 * time.Millisecond
 )

@@ -49,7 +49,8 @@ func (g *Guard) renew() {
 	if failure != nil {
 		failedAt = clock.Now()
 		g.reportFailedRenewal(failure)
-		// Wait for a late answer. A second renewal would only queue behind the first, whose answer is as good.
+		// If the renewal has timed out but is still under way, wait for its answer. A second renewal would only queue
+		// behind it at the server.
 		if late, isAnswered := transport.AwaitLate(failure); isAnswered {
 			failure = g.applyRenewal(late, sent, ttl)
 		}
@@ -98,7 +99,7 @@ func (g *Guard) raiseTTL(ctx context.Context, ttl time.Duration, withFence bool)
 func (g *Guard) applyRenewal(result transport.Result, sent clock.Instant, ttl time.Duration) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	// An answer that comes too late revives no lease.
+	// If the lease has ended meanwhile, ignore the answer: a lost lease stays lost.
 	if g.checkClock() != nil {
 		return nil
 	}
@@ -124,7 +125,7 @@ func nextRenewal(sent clock.Instant, ttl time.Duration) clock.Instant {
 
 const (
 	never = clock.Instant(math.MaxInt64)
-	// fenceInterval is how often renewals also extend the fence key. The last fencing token thus outlives the lock by
+	// fenceInterval is how often renewals also extend the fence key. So the fence key outlives the lock by at least
 	// nine tenths of its retention.
 	fenceInterval = wire.FenceRetention / 10
 	// maxRenewalPause is the longest pause after a failed renewal, and so how soon a holder notices the end of an

@@ -98,8 +98,8 @@ func (l *Lock) members() []*Lock { return []*Lock{l} }
 
 func (s *LockSet) members() []*Lock { return s.locks }
 
-// runError is the error of a run, with the lock's error and the work's kept apart. If only the work has failed, its
-// error is usually returned unwrapped instead, since callers compare that with ==.
+// runError is the error of Run and its variants, with the lock's error and the work's kept apart. If only the work has
+// failed, Run usually returns the work's error itself, since callers may compare it with ==.
 type runError struct {
 	lock           anyLock
 	ofLock, ofWork error
@@ -117,7 +117,8 @@ func resultOfRun(lock anyLock, ofWork, released error) error {
 		return &runError{lock: lock, ofLock: released, ofWork: ofWork}
 	}
 	if runErrorIn(lock, ofWork) != nil {
-		// The work has tried this very lock again. That failure must not pass for this run's.
+		// The work's error comes from a nested Run on this same lock. Wrap it, so that SplitError attributes it to the
+		// work and not to this run's lock.
 		return &runError{lock: lock, ofLock: lossIn(lock, ofWork), ofWork: ofWork}
 	}
 	return ofWork
@@ -146,7 +147,7 @@ func lossIn(lock anyLock, ofWork error) error {
 	}
 	isLoss := func(found *lockError) bool { return errors.Is(found.kind, ErrLost) }
 	if findError(ofWork, isLoss) == nil {
-		// The work has returned ErrLost itself, which can only mean its own lock.
+		// The work has returned ErrLost without naming a lock, so take it to mean this lock.
 		return ErrLost
 	}
 	own := findError(ofWork, func(found *lockError) bool {

@@ -65,7 +65,7 @@ type settings struct {
 	isCluster     bool
 	avoidsBatches bool
 	replicas      int
-	// maxConnections limits the connections that carry attempts, releases and renewals to one primary, taken together.
+	// maxConnections limits the total number of connections that carry attempts, releases and renewals to one primary.
 	maxConnections int
 }
 

@@ -1,6 +1,6 @@
 package tenure
 
-// Which error a caller gets at its deadline, if none of its own attempts was answered.
+// This file chooses the error for a caller whose wait ends before any attempt of its own was answered.
 
 import (
 	"context"
@@ -24,7 +24,8 @@ func (q *localQueue) turnAway(ctx context.Context) error {
 	isOverloaded := q.isOverloaded()
 	q.mu.Unlock()
 	if isOverloaded {
-		// The caller may have spent its time waiting for a CPU, so report the state of the lock.
+		// Under overload, the caller may have spent its whole timeout waiting for a CPU. So treat it like any waiter
+		// that has timed out, and report the state of the lock.
 		return q.lock.interrupted(ctx, q.waitError(ctx, 0))
 	}
 	return q.lock.unknown(endOf(ctx))
@@ -42,11 +43,12 @@ func (q *localQueue) waitError(ctx context.Context, limit time.Duration) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.backsOff(limit) {
-		// The server is slow, so a fresher answer is not worth a further script.
+		// The server is slow, so do not load it with another request just to get a fresher answer.
 		return q.withoutAnswer(errSlowServer)
 	}
 	if len(q.admitted) > 0 && at.Sub(q.latest.at) >= recent {
-		// Prefer a later caller to the first, which may have the successor watch.
+		// The last answer is old, so make one admitted caller poll now. Avoid the first if there are others, since it
+		// may be due to check on a hand-over (its successor watch).
 		q.admitted[min(len(q.admitted), overload.Crowd)-1].hurry()
 	}
 	if !q.knows(at) && len(q.admitted)+q.leaving > 0 && q.lock.client.closing.Err() == nil {
@@ -80,15 +82,15 @@ func (q *localQueue) withoutAnswer(otherwise error) error {
 	return q.lock.unknown(otherwise)
 }
 
-// knows reports whether the latest observation is still valid at the given time. An outage counts until an attempt is
-// answered.
+// knows reports whether the latest observation is still valid at the given time. An observed outage stays valid until
+// an attempt is answered.
 func (q *localQueue) knows(at time.Time) bool {
 	return q.latest.err != nil && (at.Sub(q.latest.at) < recent || errors.Is(q.latest.err, ErrUnavailable))
 }
 
 func (q *localQueue) observe(err error) {
 	if errors.Is(err, ErrUnavailable) && errors.Is(q.latest.err, ErrBusy) && time.Since(q.latest.at) < recent {
-		// One failed connection is no outage while the others answer.
+		// Keep the recent ErrBusy. One failed connection does not show an outage while others are answered.
 		return
 	}
 	q.latest.err = err
@@ -102,7 +104,8 @@ func (q *localQueue) observeGrant(holder *caller) {
 	case !q.lock.isShare() || errors.Is(holder.last, ErrBusy):
 		q.observe(q.lock.busyByThisClient(holder.token))
 	case time.Since(q.latest.at) >= recent:
-		// A share that was granted at once does not show that others must wait.
+		// This share was granted without waiting, so the lock is not known to be busy. If other callers time out,
+		// report that this client could not serve them in time.
 		q.observe(q.lock.unknown(errors.New("this client has more callers than it can serve in time")))
 	}
 }
@@ -114,8 +117,8 @@ func (q *localQueue) spreadNews() {
 	}
 }
 
-// answerTimeout returns how long a leaving caller waits for a silent server. The timeout is longer with many callers, whose
-// goroutines keep the process from reading replies.
+// answerTimeout returns how long a caller that gives up waits for a silent server. It is longer with many callers,
+// since their goroutines can keep the process from reading replies.
 func (q *localQueue) answerTimeout() time.Duration {
 	if q.isOverloaded() || q.callers()+q.leaving >= overload.Crowd {
 		return maxLimit / 2

@@ -10,16 +10,16 @@ import (
 
 // waiters passes the scripts' messages on to the waiters of one client.
 //
-// All waiters of a client share one Pub/Sub channel. A script counts them as alive if the channel has a subscriber at
-// its own server, so the client subscribes at each primary where one of them waits.
+// All waiters of a client share one Pub/Sub channel. A script treats them as alive only if that channel has a
+// subscriber at the server where the script runs. So the client subscribes at each primary where one of them waits.
 type waiters struct {
 	channel string
 
 	mu      sync.Mutex
 	byToken map[string]*waiter
-	// abandoned has, by key, the successor watch of a waiter that has given up before the watch was due. A new waiter
-	// takes it over, or else the first one that asks when it is due. Otherwise, if all waits are shorter than a grant,
-	// nobody would report a stopped client.
+	// abandoned has, by key, a [successorWatch] whose waiter gave up before it was due. The next new waiter takes it
+	// over, or else the first waiter to make an attempt once it is due. Without this, a frozen client would never be
+	// reported if all waits are shorter than its grant.
 	abandoned map[string]successorWatch
 }
 
@@ -31,8 +31,9 @@ type waiter struct {
 	suspicion successorWatch
 }
 
-// successorWatch is a waiter's duty to check on a hand-over. It names the channel of the client that was handed the
-// lock, and when that grant ends. If the lock is free then, that client is stopped, and the server skips its waiters.
+// successorWatch is a waiter's duty to check on a hand-over to another client. suspect is that client's channel, and
+// due is when its grant ends. If the lock is free then, the server assumes that the client is frozen, and skips its
+// waiters.
 type successorWatch struct {
 	suspect string
 	due     clock.Instant
@@ -97,8 +98,8 @@ func (w *waiters) takeDue(key string) (watch successorWatch, isDue bool) {
 	return watch, true
 }
 
-// wakeAll has all waiters ask again after a change of a primary or a subscription. They may have missed a hand-over, or
-// been removed as dead. Their tickets give them their positions back.
+// wakeAll makes all waiters send another attempt, after a primary or a subscription has changed. They may have missed a
+// hand-over, or been removed from the queue as dead. A waiter that rejoins keeps its old position, by its ticket.
 func (w *waiters) wakeAll() {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -47,7 +47,7 @@ func (l *Locker) Lock(ctx context.Context, job string) (gocron.Lock, error) {
 // runs the job.
 func try(ctx context.Context, lock *tenure.Lock) (*tenure.Guard, error) {
 	guard, err := lock.TryAcquire(ctx)
-	// gocron cancels the context when it shuts down.
+	// Do not log a busy lock, or a cancellation: gocron cancels the context when it shuts down.
 	if err != nil && !errors.Is(err, tenure.ErrBusy) && !errors.Is(err, context.Canceled) {
 		lock.Logger().ErrorContext(ctx, "tenure: gocron skips a run", "error", err)
 	}
@@ -82,8 +82,8 @@ func (e *Elector) IsLeader(ctx context.Context) error {
 		return nil
 	}
 	if e.term != nil {
-		// Release the lost term, since the key may outlast the lease. The error is the loss, which the client has
-		// logged.
+		// The term is lost, but its key may outlast the lease, so release it. Ignore the error, which only repeats the
+		// loss that the client has logged.
 		_ = e.term.Release(ctx)
 	}
 	term, err := try(ctx, e.lock)

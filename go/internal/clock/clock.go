@@ -18,8 +18,8 @@ func Drift(ttl time.Duration) time.Duration {
 	return time.Duration((ttl.Milliseconds()+99)/100+2) * time.Millisecond
 }
 
-// Trusted is how long a holder may rely on a key with this TTL, from before it sent the request.
-// It leaves the [Drift], and a margin for late timers.
+// Trusted returns how long a holder may rely on a key with this TTL, measured from just before it sent the request.
+// That is the TTL less the [Drift] and a margin for late timers.
 func Trusted(ttl time.Duration) time.Duration {
 	validity := ttl - Drift(ttl)
 	margin := min(max(50*time.Millisecond, ttl/50), validity/2)

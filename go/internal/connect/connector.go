@@ -59,8 +59,8 @@ func NewSentinelConnector(settings Settings, given *redis.UniversalOptions) *Con
 	return connector
 }
 
-// WasDeferred reports whether a server has ever said that it admits no connection for now, or has had to
-// wait for a slow credentials provider.
+// WasDeferred reports whether a connection was ever put off for a temporary reason: the server could admit none for
+// now, or the credentials provider was slow. Such a delay is no sign of a wrong address.
 func (c *Connector) WasDeferred() bool { return c.wasDeferred.Load() }
 
 // NewLink returns a link to this address, which connects only with its first command.
@@ -76,7 +76,8 @@ func (c *Connector) NewLink(address string) *Link {
 		}
 	}
 	options.OnConnect = l.finishLogin
-	// go-redis would also send CLIENT SETNAME, which needs a permission.
+	// Clear the name, or go-redis would send CLIENT SETNAME, which needs a permission. finishLogin sets the name
+	// instead.
 	options.ClientName = ""
 	l.server = redis.NewClient(&options)
 	if l.endpoint.hooks != nil {
@@ -86,8 +87,8 @@ func (c *Connector) NewLink(address string) *Link {
 	return l
 }
 
-// endpointAt returns the endpoint of an address, which it creates on demand. That calls the user's functions once for
-// each address, and not under the mutex.
+// endpointAt returns the endpoint of an address, which it creates on demand. Creating it calls the user's NewClient and
+// hook functions, so that happens once for each address, and outside the mutex.
 func (c *Connector) endpointAt(address string) *endpoint {
 	c.mu.Lock()
 	get := c.endpoints[address]
@@ -104,7 +105,8 @@ func (c *Connector) newEndpoint(address string) *endpoint {
 	options.Addr = address
 	options = forLink(&options, c.settings.Timeout)
 	if c.settings.NewClient != nil {
-		// Use only the options of the user's client, since the client itself may repeat commands or have a pool.
+		// Call the user's NewClient only to get this node's options. Discard the client that it returns, which may
+		// retry commands or have a pool.
 		model := c.settings.NewClient(&options)
 		options = forLink(model.Options(), c.settings.Timeout)
 		_ = model.Close()
@@ -122,8 +124,8 @@ func (c *Connector) newEndpoint(address string) *endpoint {
 	return e
 }
 
-// warn logs the first of a series of login failures. Waiting calls retry after those, so the log may be the only sign
-// of them.
+// warn logs only the first of a series of login failures. Waiting calls retry after such a failure and do not return
+// it, so the log may be its only sign.
 func (c *Connector) warn(failure *Failure) {
 	if !c.hasWarned.Swap(true) {
 		c.settings.Logger.Warn("tenure: a login failed, and is retried", "error", failure)

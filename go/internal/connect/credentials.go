@@ -73,8 +73,8 @@ func (l *Link) rememberLogin() {
 	}
 }
 
-// forgetLogin discards the saved credentials if the server has refused them on this link. It reports whether the link
-// had reused them, so that the provider's answer may do better.
+// forgetLogin is called after a refusal, and discards the saved credentials if this link has used them. It reports
+// whether the link had reused old credentials, in which case fresh ones from the provider may succeed.
 func (l *Link) forgetLogin() bool {
 	l.endpoint.lastLogin.CompareAndSwap(l.login.used.Load(), nil)
 	return l.login.isReused.Load()

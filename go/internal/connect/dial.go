@@ -97,8 +97,9 @@ func dialAny(ctx context.Context, dial dialFunc, network string, addresses []str
 	return nil, firstErr
 }
 
-// shakeHands runs the TLS handshake, and closes the connection if that fails. A server without TLS stays silent,
-// waiting for the end of what it takes for a command. So after a slow handshake, a second connection asks without TLS.
+// shakeHands runs the TLS handshake, and closes the connection if that fails. A server without TLS never answers a
+// handshake, which it takes for an unfinished command. So if the handshake is slow, a second connection tests whether
+// the server answers without TLS.
 func shakeHands(ctx context.Context, conn net.Conn, config *tls.Config, network, address string) (net.Conn, error) {
 	if config.ServerName == "" {
 		config = config.Clone()
@@ -124,8 +125,9 @@ func shakeHands(ctx context.Context, conn net.Conn, config *tls.Config, network,
 	return &alertedConn{Conn: secure}, nil
 }
 
-// alertedConn is a TLS connection whose first write reports the alert with which the server has closed it. With TLS
-// 1.3, the refusal of a client certificate comes after the handshake, and go-redis reads nothing after a failed write.
+// alertedConn is a TLS connection that reads and returns the server's TLS alert if its first write finds the connection
+// closed. With TLS 1.3, a server refuses a client certificate only after the handshake. go-redis would miss that
+// reason, since it reads nothing after a failed write.
 type alertedConn struct {
 	*tls.Conn
 	hasWritten atomic.Bool

@@ -149,8 +149,8 @@ func (l *Link) ofReply(err error) diagnosis {
 	case isOutage(err):
 		return diagnosis{"cannot serve now", "try again later", wait}
 	default:
-		// An unknown refusal is not permanent, since each service has its own error text for an outage of whatever
-		// checks its logins.
+		// Treat an unknown refusal as temporary. It may be an outage of a cloud's login service, for which each
+		// provider has its own error text.
 		return diagnosis{"has refused the connection", "check its log, and " + names, renew}
 	}
 }
@@ -176,9 +176,9 @@ func isOutage(err error) bool {
 	return says(err, "upstream", "connection refused", "connection reset", "timed out", "broken pipe", "unreachable")
 }
 
-// unlessItHasWorked returns the remedy renew if these settings have worked before, and otherwise correct. So a wrong
-// setting fails at once, while waits outlast a change at the server. For example, client and server do not get new
-// certificates at the same moment.
+// unlessItHasWorked returns the remedy renew (keep retrying) if these settings have worked before, and otherwise
+// correct (fail at once). So a wrong setting ends a wait, but a change at the server does not. For example, client and
+// server do not get new certificates at the same moment.
 func (l *Link) unlessItHasWorked() remedy {
 	if l.connector.hasWorked.Load() {
 		return renew
@@ -193,7 +193,8 @@ func (l *Link) ofHangUp(ctx context.Context) diagnosis {
 	if options.TLSConfig != nil {
 		return diagnosis{closed, "it may be down, need TLSConfig.Certificates, or " + proxy, wait}
 	}
-	// The user's Dialer may speak TLS by itself.
+	// Test whether the server expects TLS, unless these settings have worked before. Skip that with the user's own
+	// Dialer, which may already use TLS.
 	if options.Dialer == nil && !l.connector.hasWorked.Load() && speaksTLS(ctx, options.Network, options.Addr) {
 		return diagnosis{"expects TLS at this port", "set TLSConfig, or use rediss://", correct}
 	}

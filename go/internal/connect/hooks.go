@@ -11,8 +11,9 @@ import (
 // sharedHooks runs the user's hooks for all links to one address. Adding them to each link would leak,
 // since functions such as redisotel.InstrumentMetrics keep every client that they are given.
 //
-// go-redis does not expose a client's hooks. So they are added to a client that never connects, between two hooks of
-// ours: head captures their chain, and tail continues with the link that the context carries.
+// go-redis does not expose a client's hooks. So we add the user's hooks to a client that never connects, between two of
+// our own. The first, head, captures the chain of the user's hooks. The last, tail, passes each call on to the real
+// link, which it finds in the context.
 type sharedHooks struct {
 	dial     redis.DialHook
 	process  redis.ProcessHook
@@ -28,12 +29,12 @@ func newSharedHooks(options redis.Options, adders []func(*redis.Client)) *shared
 		add(carrier)
 	}
 	carrier.AddHook(tail{})
-	// A copy, since go-redis builds the chain again whenever somebody adds a hook to the carrier.
+	// Return a copy, since go-redis would overwrite chain if somebody later added a hook to the carrier.
 	finished := chain
 	return &finished
 }
 
-// nextKey is the context's key for the rest of a link's own chain.
+// nextKey is the context key under which a link passes its next hook to tail, which calls it after the user's hooks.
 type nextKey struct{}
 
 var errContextDropped = errors.New("a hook of WithHooks has dropped its context; pass it on, or one derived from it")

@@ -16,8 +16,8 @@ import (
 // connection unnoticed.
 var ErrReconnected = errors.New("the connection was closed")
 
-// Link is a go-redis client that connects only once, with its first command. A pool could neither drop
-// its idle connections, nor tell which server is behind each.
+// Link is a go-redis client with a single connection, which it opens with its first command and never replaces. With a
+// go-redis pool, tenure could neither drop idle connections, nor tell which server is behind each.
 type Link struct {
 	connector *Connector
 	endpoint  *endpoint
@@ -37,8 +37,8 @@ type Link struct {
 	hasServed atomic.Bool
 	// hasFailed says that the login has ended without success.
 	hasFailed atomic.Bool
-	// greeting is the server's refusal of the HELLO that go-redis sends, and then ignores. In protected
-	// mode and with too many clients, the server hangs up after it.
+	// greeting is the server's error reply to the HELLO of go-redis, which go-redis itself ignores. It explains why a
+	// server hangs up in protected mode or with too many clients.
 	greeting atomic.Pointer[error]
 }
 
@@ -47,7 +47,7 @@ func (l *Link) Close() {
 	if socket := l.socket.Load(); socket != nil && !l.awaitsReply.Load() {
 		setLinger(*socket, deliverUnsent)
 	}
-	// A failure to close leaves nothing to do.
+	// Ignore the error, since nothing more can be done if closing fails.
 	_ = l.server.Close()
 }
 
@@ -83,7 +83,8 @@ func (l *Link) RoundTrip(ctx context.Context, commands ...*redis.Cmd) error {
 		return nil
 	}
 	for _, command := range commands {
-		// If go-redis reconnects and is refused, it may leave the commands of a pipeline without an error.
+		// Give the error to each command that has neither a value nor an error. go-redis can leave a pipeline's
+		// commands so, if it reconnects and is refused.
 		if command.Val() == nil && command.Err() == nil {
 			command.SetErr(failure)
 		}

@@ -46,8 +46,9 @@ func (l *Link) Hello(ctx context.Context) (*redis.Cmd, error) {
 
 var errSentinel = errors.New("it is a sentinel")
 
-// lacksHello reports whether a refusal concerns only the command HELLO. After any other refusal, the server would
-// refuse the next command too, or its role would stay unchecked.
+// lacksHello reports whether a refusal means only that HELLO is unavailable, so that the connection is usable without
+// it. Any other refusal must fail the connection: the next command would be refused too, or the server's role would go
+// unchecked.
 func lacksHello(err error) bool {
 	return says(err, "noproto", "noperm", "unknown command", "unknown protocol", "unsupported", "not support")
 }
@@ -106,8 +107,8 @@ func setName(ctx context.Context, conn *redis.Conn, name string) error {
 	return err
 }
 
-// watchProvider sets wasDeferred if the credentials provider is slow before the first successful login. That keeps a
-// slow first token from passing for a wrong address.
+// watchProvider sets wasDeferred if the credentials provider is slow before the first successful login. A waiting call
+// then keeps retrying, and does not take the delay for a wrong address.
 func (l *Link) watchProvider() {
 	if !hasProvider(&l.endpoint.options) || l.connector.hasWorked.Load() {
 		return
@@ -128,15 +129,17 @@ type witness struct{ link *Link }
 
 func (w witness) DialHook(next redis.DialHook) redis.DialHook {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
-		// Refuse to redial a subscription: go-redis replaces its connection before it reports the failure, and under a
-		// mutex that Close needs. Other links fail in finishLogin instead, since go-redis logs their failed dials.
+		// Refuse a second dial for a subscription. go-redis would redial before it reports the failure, while holding a
+		// mutex that Close needs. Other links refuse a second connection in finishLogin instead, since go-redis would
+		// log a failed dial for them.
 		if w.link.isForMessages.Load() && w.link.socket.Load() != nil {
 			return nil, ErrReconnected
 		}
 		conn, err := next(ctx, network, address)
 		if err == nil {
 			if !w.link.isForMessages.Load() {
-				// Set this now and not in Close, since go-redis closes the socket itself when a request times out.
+				// Make the socket discard its unsent bytes when it is closed. Set that now and not in Close, since
+				// go-redis closes the socket itself when a request times out.
 				setLinger(conn, discardUnsent)
 			}
 			w.link.socket.Store(&conn)
@@ -144,7 +147,8 @@ func (w witness) DialHook(next redis.DialHook) redis.DialHook {
 			w.link.watchProvider()
 		}
 		if err == nil && ctx.Err() != nil {
-			// HangUp may have been called before the socket was stored, so call it again.
+			// The context has ended during the dial. A HangUp at that time may have found no socket yet, so call it
+			// again.
 			w.link.HangUp()
 		}
 		if err == nil && w.link.meter != nil {

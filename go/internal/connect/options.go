@@ -9,8 +9,8 @@ import (
 	"github.com/redis/go-redis/v9/maintnotifications"
 )
 
-// Ignored has the options of go-redis that never reach a link. They go by name, since each version of
-// go-redis has other fields. The documentation of Open lists the groups.
+// Ignored lists the options of go-redis that never reach a link. It lists them by name, since each version of go-redis
+// has different fields. The documentation of Open describes them for users.
 var Ignored = []string{
 	// Each request has a time limit, and only tenure decides what to try again.
 	"DialTimeout", "ReadTimeout", "WriteTimeout", "ContextTimeoutEnabled", "MaxRetries", "MinRetryBackoff",
@@ -22,7 +22,8 @@ var Ignored = []string{
 	// Locks are at primaries, which tenure finds by itself.
 	"ReadOnly", "RouteByLatency", "RouteByLatencyTolerance", "RouteRandomly", "MaxRedirects", "NodeAddress",
 	"FailingTimeoutSeconds", "DisableRoutingPolicies", "ShardPicker", "ClusterStateReloadInterval", "CommandMetadata",
-	// Without these, the login takes one round trip, needs no further permission, and starts no cache.
+	// tenure sets these itself or leaves them unset, so that the login takes one round trip, needs no further
+	// permission, and starts no cache.
 	"Protocol", "UnstableResp3", "DisableIdentity", "DisableIndentity", "IdentitySuffix",
 	"PushNotificationProcessor", "MaintNotificationsConfig", "ClientSideCache", "ClientSideCacheConfig",
 	"ClientSideCacheTrackingMode", "ClientSideCacheable", "ClientSideCacheStrategy",
@@ -59,9 +60,10 @@ func forLink(given *redis.Options, timeout time.Duration) redis.Options {
 	options.WriteTimeout = timeout
 	options.MaxRetries = -1
 	options.DialerRetries = 1
-	// With a pool of one, go-redis would redial in the background.
+	// Use a pool size of 2, although a link has one connection. With a size of 1, go-redis would redial in the
+	// background.
 	options.PoolSize = 2
-	// From 9.22 on, go-redis would give pipelines a second pool.
+	// Turn off the separate pool that go-redis has for pipelines from version 9.22 on.
 	if size := fieldOf(&options, "PipelinePoolSize"); size.IsValid() {
 		size.SetInt(-1)
 	}

@@ -1,9 +1,12 @@
 package overload
 
-// A caller that times out costs the server an attempt and an undo. At a slow server, those fill its time, and no grant
-// arrives before its caller has left. So a local queue then spaces out its first attempts. A longer route delays
-// answers too, and no backoff shortens that. So a caller backs off only if the delay leaves it little time for a
-// hand-over, and not if the delay stays constant or the lock is free.
+// A caller that times out costs the server an attempt and an undo. A slow server can spend all its time on those, so
+// that no grant arrives before its caller has left. A local queue then backs off: it spaces out its callers' first
+// attempts.
+//
+// A caller backs off only if the server's delay leaves it little time for a hand-over. A constant delay causes no
+// backoff, since it suggests a long network route, which no backoff shortens. There is also no backoff if the lock was
+// seen free, and an answer can arrive in time.
 
 import (
 	"time"
@@ -15,7 +18,8 @@ import (
 type backoff struct {
 	// hasFailed says that a caller has asked the server in vain, and none has got the lock since.
 	hasFailed bool
-	// slowDelay is the server's last delay that was persistent, and too long for its caller. It counts until slowUntil.
+	// slowDelay is the server's last delay that was persistent, and too long for a caller's timeout. It applies until
+	// slowUntil.
 	slowDelay time.Duration
 	slowUntil time.Time
 	// interval is the mean time between two first attempts, before its bounds apply. It doubles with each such attempt,

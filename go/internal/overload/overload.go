@@ -14,8 +14,9 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-// Rule is what one local queue has learnt about overload and the server's speed. Here, a timeout is a caller whose time
-// has run out while it waited or held the lock. A spread is a mean head start.
+// Rule is what one local queue has learnt about overload and the server's speed. Its methods record a timeout when a
+// caller's time runs out while it waits for the lock or holds it. A spread is the mean of the random head starts that
+// callers get in the queue.
 //
 // In each method, callers is the number of callers in the local queue, not counting one that is arriving.
 type Rule struct {
@@ -25,15 +26,16 @@ type Rule struct {
 
 	// excess is by how many the recent timeouts outnumber twice the grants.
 	excess int
-	// timeoutsEnd is until when the recent timeouts count. timeoutWait is how long the caller had waited whose timeout
-	// has set timeoutsEnd.
+	// timeoutsEnd is when the recent timeouts are forgotten. The caller whose timeout last moved timeoutsEnd had waited
+	// for timeoutWait.
 	timeoutsEnd time.Time
 	timeoutWait time.Duration
 	// hasCrowdTimedOut says that a recent timeout happened among more than [Crowd] callers, who may have left together
 	// and be on their way back.
 	hasCrowdTimedOut bool
-	// hasDrawn says that the last new caller with a short timeout has found the lock crowded, and so drew a head start.
-	// That tells an overload from a shutdown, in which many leave and nobody comes.
+	// hasDrawn says that the latest caller with a short timeout found the lock crowded, and so drew a random head
+	// start. It distinguishes an overload, where callers keep arriving, from a shutdown, where many leave and none
+	// arrives.
 	hasDrawn bool
 	// hiddenTimeoutsUntil is until when callers with a long or no deadline are treated as having a short one, since
 	// such a caller has recently given up. A caller whose context can never end is exempt.
@@ -54,7 +56,8 @@ type Arrival struct {
 // [Unlimited] or [SurelyUnlimited].
 func (o *Rule) Arrive(now time.Time, callers int, limit time.Duration) Arrival {
 	if callers == 0 {
-		// The server ends an overload when its queue empties, and tells only waiters.
+		// Forget the head start that the server has reported. The server ends an overload when its queue empties, and
+		// with no waiter here we would not hear of that.
 		o.toldEnd = time.Time{}
 	}
 	if callers == 0 && !o.hasDrawn && !now.Add(o.timeoutWait).Before(o.timeoutsEnd) {
@@ -68,8 +71,8 @@ func (o *Rule) Arrive(now time.Time, callers int, limit time.Duration) Arrival {
 	return Arrival{Spread: o.Spread(now)}
 }
 
-// IsLong reports whether a caller with this timeout seems able to wait long. If such a caller gives up, that counts as
-// a hidden timeout.
+// IsLong reports whether a caller with this timeout seems able to wait long. If such a caller gives up anyway, [Rule]
+// assumes a hidden timeout: one that the context's deadline did not show.
 func IsLong(limit time.Duration) bool { return limit > LongWait }
 
 // LimitOf returns the timeout that a context shows: the time until its deadline, or else [Unlimited] or
@@ -109,7 +112,8 @@ func (o *Rule) RecordTimeout(now time.Time, callers int, waited time.Duration, w
 	o.hasCrowdTimedOut = o.hasCrowdTimedOut || callers > Crowd
 	o.excess = min(o.excess+1, 2*CrowdTimeouts)
 	waited = min(waited, MaxSpread)
-	// Callers that give up together come back together, and time out again only after a whole wait.
+	// Remember the timeouts for twice the wait. Callers that give up together come back together, and their next
+	// timeouts come only after another whole wait.
 	if end := now.Add(2 * waited); end.After(o.timeoutsEnd) {
 		o.timeoutsEnd = end
 		o.timeoutWait = waited
@@ -137,7 +141,8 @@ func (o *Rule) Spread(now time.Time) time.Duration {
 // start.
 func (o *Rule) HasDrawn() bool { return o.hasDrawn }
 
-// isCrowded reports whether many callers mostly time out. In arrival order, each would cost two scripts.
+// isCrowded reports whether the local queue has recently had many callers, most of which timed out. If they all queued
+// in arrival order, each would cost the server an attempt and an undo.
 func (o *Rule) isCrowded(now time.Time) bool {
 	return o.hasCrowdTimedOut && o.excess >= CrowdTimeouts && now.Before(o.timeoutsEnd)
 }
@@ -145,12 +150,14 @@ func (o *Rule) isCrowded(now time.Time) bool {
 // Report returns the timeouts that a release or an undo reports to the server. timedOutAfter is how long its caller had
 // waited if that caller has timed out, or else zero.
 func (o *Rule) Report(now time.Time, callers int, timedOutAfter time.Duration) wire.Timeouts {
-	// A crowd's report also says that further callers are about to join.
+	// When many callers are timing out and more keep arriving, report a count of CrowdTimeouts. That also tells the
+	// server that further callers are about to join.
 	if o.hasDrawn && callers > Crowd && o.isCrowded(now) {
 		return wire.Timeouts{Count: CrowdTimeouts, Spread: o.timeoutWait}
 	}
 	if timedOutAfter > 0 {
-		// Report twice the wait, since head starts prevent the wasted grants that would prolong such an overload.
+		// Report twice the wait as the spread, so that the server keeps the overload on for longer. While head starts
+		// work, they prevent the wasted grants whose reports would otherwise prolong it.
 		return wire.Timeouts{Count: 1, Spread: min(2*timedOutAfter, MaxSpread)}
 	}
 	return wire.Timeouts{}

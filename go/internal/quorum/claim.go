@@ -33,8 +33,8 @@ type claim struct {
 	// longestTTL is the longest TTL that was requested from any server.
 	longestTTL time.Duration
 	isHeld     bool
-	// check is the timer of the next check, a renewal that extends nothing and starts repairs. It is nil unless a check
-	// is planned or under way.
+	// check is the timer of the next check: a renewal that extends nothing, but finds missing keys so that they can be
+	// restored. It is nil unless a check is planned or under way.
 	check      *time.Timer
 	checkPause time.Duration
 	// ending is the state of the release or the undo, and nil before either.
@@ -70,9 +70,10 @@ func (q *Quorum) newClaim(ctx context.Context, terms wire.Checked) *claim {
 func (c *claim) askForVotes(limit time.Duration, replies chan<- *reply) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	// A slow server may grant the key after a majority has made the claim a lease. If it does so by inTime, it counts for
-	// renewals at once, since we assume that the majority has not lost its keys so soon. After that, a rival might have
-	// held the lock in between, so the key counts only once a majority has confirmed a later renewal.
+	// A slow server may grant the key after a majority has already made the claim a lease. A grant that arrives by
+	// inTime counts towards the majority of renewals at once, since we assume that the other servers have not lost
+	// their keys so soon. A later grant counts only after a majority has confirmed a further renewal, since a rival
+	// might have held the lock in between.
 	inTime := now() + min(max(c.terms.TTL/20, 50*time.Millisecond), time.Second)
 	record := func(r reply) {
 		if r.key == vote.Ours && (!c.isHeld || now() <= inTime) {
@@ -145,7 +146,8 @@ func (c *claim) ask(server int, request wire.Checked, limit time.Duration, done 
 			r := c.read(server, result, err)
 			if outcome := transport.OutcomeOf(err); request.Step == wire.CheckedAcquire && outcome != transport.NotSent {
 				state.mayArrive = state.mayArrive || outcome == transport.Unknown || result.WasResent
-				// A script that was refused may have run in part.
+				// Assume that the key may exist unless the server has reported another holder. Even a script that
+				// failed with an error may have set it first.
 				state.mayExist = state.mayExist || state.mayArrive || r.key != vote.Taken
 			}
 			done(r)

@@ -54,7 +54,7 @@ func (q *Quorum) NewSession(maxTTL time.Duration) transport.Session {
 	return &session{Quorum: q, maxTTL: maxTTL}
 }
 
-// Answers counts the requests that a majority has answered.
+// Answers returns how many requests a majority has answered.
 func (q *Quorum) Answers() uint64 { return q.answers.Load() }
 
 // WasReached reports whether any server has ever answered.

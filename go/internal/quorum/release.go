@@ -14,7 +14,7 @@ import (
 type ending struct {
 	request wire.Release
 	began   time.Duration
-	// firstReplies counts each server's first reply, and gives the caller its result.
+	// firstReplies tallies each server's first reply, and passes the majority's result to the caller.
 	firstReplies tally
 	// byRunID maps the run ID of each server process to the index of the address at which it first confirmed the
 	// release.
@@ -30,7 +30,8 @@ func (c *claim) release(request wire.Release, done callback) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.ending == nil {
-		// The fencing token makes the servers' counters equal, and notifies the waiters of other languages.
+		// Send the fencing token with the release, so that all servers end up with the same last token, and notify the
+		// waiting clients in other languages.
 		c.end(wire.Release{FencingToken: c.terms.FencingToken, CoolDown: request.CoolDown}, done)
 		return
 	}
@@ -98,7 +99,8 @@ func (c *claim) clear(server int, pause time.Duration, done func(reply)) {
 		defer c.mu.Unlock()
 		r := c.read(server, result, err)
 		if result.WasResent {
-			// The first copy may have released the key, so this answer shows no loss.
+			// The release was resent, and its first copy may have deleted the key. So treat the key as ours, and do not
+			// report a lost lease.
 			r.key = vote.Ours
 		}
 		done(r)
@@ -138,7 +140,8 @@ func (c *claim) mayRemain(server int, err error) bool {
 	if c.serverStates[server].mayArrive {
 		return age < c.longestTTL+transport.LatestArrival
 	}
-	// A server that has refused the request for the key would refuse every repeat too.
+	// Repeat until the key must have expired. But give up if the server refuses the release and is not known to have
+	// the key: it has probably refused the acquisition too, and would refuse every repeat.
 	return age < c.longestTTL && (c.placement.HasKey(server) || !wire.IsRefusal(err))
 }
 

@@ -1,8 +1,9 @@
 package quorum
 
-// A lease with a bare majority ends with the next crash, so its repair does not wait for renewals. While a working server
-// does not count, the lease gets checks: renewals that extend nothing. If a majority confirms one, the servers without
-// the key are asked to set it, and the next check proves those keys.
+// A lease on a bare majority is lost if one of those servers crashes, so missing keys are restored without waiting for
+// a renewal. While a working server does not count towards the majority, the client sends checks: renewals with a TTL
+// of 1 ms. Once a majority confirms a check, the client sets the key where it is missing. Those servers count after the
+// next confirmed check.
 
 import (
 	"time"
@@ -12,8 +13,8 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-// renew extends the key at all servers, and repairs missing keys once a majority has confirmed. It calls done, with
-// c.mu held, as soon as no further answer can change the result.
+// renew extends the key at all servers. Once a majority has confirmed, it sets the key again where it is missing. It
+// calls done, with c.mu held, as soon as no further answer can change the result.
 func (c *claim) renew(ttl, limit time.Duration, done callback) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -49,8 +50,8 @@ func (c *claim) renew(ttl, limit time.Duration, done callback) {
 
 // The methods below need c.mu.
 
-// repair sets the missing key at one server, to expire with the keys at the others. With a whole TTL, repairs could
-// prolong an abandoned lease by that much.
+// repair sets the missing key at one server, to expire with the keys at the others. A full TTL could keep an abandoned
+// lock held for up to one TTL longer.
 func (c *claim) repair(server int, limit time.Duration) {
 	left := c.expiry - now()
 	if left <= 0 || c.placement.HasKey(server) || c.serverStates[server].isAsked {
@@ -91,7 +92,7 @@ func (c *claim) needsCheck() bool {
 
 const (
 	checkTTL = time.Millisecond
-	// firstCheckPause is the delay before a lease's first check, which gives a rival time to undo its vote. Most locks
-	// are released by then, and need no repair.
+	// firstCheckPause is the delay before a lease's first check for missing keys. It gives a rival time to undo its
+	// failed attempt. Most locks are released by then, and need no check.
 	firstCheckPause = 25 * time.Millisecond
 )

@@ -13,8 +13,8 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-// round asks all servers for the key at once. It has a lock token of its own, or its undo could delete a key of the
-// next round.
+// round asks all servers for the key at once. Each round has its own lock token, since a late undo could otherwise
+// delete a key of the next round.
 type round struct {
 	*session
 	attempt *vote.Attempt
@@ -51,27 +51,29 @@ func (s *session) beginRound(ctx context.Context, request wire.Acquire, limit ti
 // leaves first.
 func (r *round) settle(ctx context.Context) bool {
 	var graceEnd, splitEnd <-chan time.Time
-	// Half of an even number of servers rule the attempt out, but do not show whether the lock has a holder.
+	// With an even number of servers, refusals from half of them defeat the attempt, but do not show whether the lock
+	// has a holder. So in some cases keep waiting for votes after the outcome is known.
 	for r.attempt.Outcome == vote.Pending || r.isSplit() && r.isEarly() || r.awaitsMajority() {
 		if server := r.attempt.NextToConfirm(); server >= 0 {
 			r.confirm(server)
 			continue
 		}
 		if r.closedRefusals() > 0 && r.possibleVotes() < r.needed {
-			// Too many servers are closed or have failed for a majority to vote, so further refusals would not make the
-			// lock busy.
+			// So many servers are closed or have failed that no majority can vote. Stop waiting, since no further
+			// answer could show that the lock is busy.
 			return true
 		}
-		// Wait for a further vote for as long as this round has taken, since a confirmation or another round would take
-		// about that long.
+		// A majority has granted the key, but with different fencing tokens, and one more vote may settle that. Wait
+		// for it as long as this round has taken, since a confirmation or another round would take about that long.
 		if graceEnd == nil && r.attempt.IsInGrace() {
 			graceEnd = time.After(now() - r.sent)
 		}
 		if !r.isSplit() || r.awaitsMajority() {
 			splitEnd = nil
 		} else if splitEnd == nil {
-			// Limit the wait for the missing votes. Behind a key that stays, the waits grow until a slow server can
-			// decide. Behind a rival's attempt, they shrink.
+			// The vote is split, so limit the wait for the missing votes. If the same keys refuse us round after round,
+			// rivalsAge lengthens the wait until a slow server can decide. A rival's attempt sets a new key each time,
+			// which keeps the wait short.
 			splitEnd = time.After(max(now()-r.sent, minGrace, r.rivalsAge()/2))
 		}
 		select {
@@ -95,8 +97,8 @@ func (r *round) isEarly() bool {
 	return r.attempt.Grants()+len(r.refusals) < r.needed && slices.Contains(r.votes, nil)
 }
 
-// awaitsMajority reports whether the missing answers must show if a refusal means contention or an outage. Beside two
-// failed servers of five, for example, one grant and one refusal rule the attempt out before a majority has voted.
+// awaitsMajority reports whether the round must wait for more answers to tell a busy lock from an outage. For example,
+// if two of five servers have failed, one grant and one refusal defeat the attempt before a majority has voted.
 func (r *round) awaitsMajority() bool {
 	isUnclear := r.attempt.Outcome == vote.Unknown && len(r.refusals) > 0 || r.closedRefusals() > 0
 	return isUnclear && r.validVotes() < r.needed && r.possibleVotes() >= r.needed
@@ -127,8 +129,8 @@ func (r *round) closedRefusals() (count int) {
 
 func (r *round) confirm(server int) {
 	if first := r.votes[server]; first != nil && first.err != nil {
-		// Do not ask a server whose vote has failed. While we waited, our keys at the other servers would block the
-		// lock for a second time limit.
+		// This server's vote has failed, so record an unknown result without asking it again. Waiting for it could take
+		// another full time limit, while our keys at the other servers block the lock.
 		r.attempt.Confirmed(server, vote.Unknown, 0)
 		return
 	}
@@ -143,7 +145,8 @@ func (r *round) record(answer *reply) {
 		r.votes[answer.server] = answer
 		r.attempt.Vote(answer.server, answer.state(), answer.FencingToken)
 	case slices.ContainsFunc(r.failures, isOfServer) || slices.ContainsFunc(r.refusals, isOfServer):
-		// A server that has opened meanwhile would confirm a key that it granted while it was closed.
+		// This server has already failed or refused in this round, so treat its confirmation as unknown. It may have
+		// granted the key while it was closed, and have become eligible since.
 		r.attempt.Confirmed(answer.server, vote.Unknown, 0)
 		return
 	default:
@@ -183,7 +186,8 @@ func (r *round) isSplit() bool {
 	return true
 }
 
-// rivalsAge returns for how long the newest of the values that refuse this round has been seen at its server.
+// rivalsAge returns how long the keys that refuse this round have been seen unchanged at their servers. It takes the
+// shortest of those times.
 func (r *round) rivalsAge() time.Duration {
 	age := time.Duration(math.MaxInt64)
 	for _, refusal := range r.refusals {
@@ -214,7 +218,8 @@ func (r *round) refused() (transport.Result, error) {
 	// input.
 	first := slices.MinFunc(r.refusals, func(one, other reply) int { return cmp.Compare(millisLeft(one), millisLeft(other)) })
 	isData := first.Kind == wire.WrongType || first.MillisLeft < 0 && wire.LooksLikeData(first.Holder)
-	// A closed server sets the key for a rival too, although that rival cannot get the lock.
+	// If closed servers leave too few valid votes, report an outage and not a busy lock. A closed server sets the key
+	// for a rival too, although that rival cannot get the lock.
 	if !isData && r.closedRefusals() > 0 && r.validVotes() < r.needed {
 		return transport.Result{}, r.undecided()
 	}

@@ -74,12 +74,13 @@ func (c *claim) read(index int, result transport.Result, err error) reply {
 	return r
 }
 
-// countOnce keeps a server process with two addresses from voting twice. Only the claim remembers which address has
-// led to a process, since addresses can move.
+// countOnce keeps a server process with two addresses from voting twice. The address of each process is remembered only
+// for this claim, since an address may later lead to another process.
 func (c *claim) countOnce(r reply, runID string) reply {
 	counted := c.byRunID
 	if r.Ballot == nil {
-		// A release goes to all addresses, and only the first to arrive finds the key.
+		// A reply without a ballot answers a release. Check it for a duplicate only if it found our key: a release goes
+		// to every address of a process, and only the first to arrive finds the key.
 		if r.key != vote.Ours {
 			return r
 		}
@@ -135,14 +136,15 @@ func closure(ballot *wire.Ballot, maxTTL time.Duration) error {
 	}
 }
 
-// whySkipped returns why an attempt should not ask this server, or nil if it should. So a dead minority costs neither a
-// dial nor an undo for each call.
+// whySkipped returns why an attempt should not ask this server, or nil if it should. Skipping a dead server saves a
+// dial and an undo in each call.
 func (q *Quorum) whySkipped(s *server) error {
 	if s.failedReleases.Load() >= maxFailedReleases {
 		return fmt.Errorf("it has yet to answer %d releases", maxFailedReleases)
 	}
 	outage := s.outage.Load()
-	// While the client was idle, this server may have come back and another one failed.
+	// Ask the server unless it has failed recently. An older failure means little: while the client was idle, this
+	// server may have come back and another one failed.
 	if outage == nil || now()-time.Duration(s.lastFailure.Load()) > transport.MaxLimit {
 		return nil
 	}
@@ -160,8 +162,8 @@ func (q *Quorum) whySkipped(s *server) error {
 
 func (s *server) works() bool { return s.outage.Load() == nil }
 
-// isDue limits a rate: it reports true to at most one caller in each interval. next has the earliest time for the next
-// one.
+// isDue limits a rate: it reports true to at most one caller in each interval. next holds the earliest time at which it
+// may report true again.
 func isDue(next *atomic.Int64, interval time.Duration) bool {
 	at := now()
 	due := next.Load()
@@ -200,7 +202,8 @@ func (p permanent) Error() string   { return p.text }
 func (permanent) IsPermanent() bool { return true }
 
 const (
-	// initMaxTTL is the default of `tenure init --max-ttl`. That command skips a server that already grants such locks.
+	// initMaxTTL is the default of `tenure init --max-ttl`. That command skips a server that already grants locks with
+	// this TTL.
 	initMaxTTL = 30 * time.Second
 	// probeInterval is how often an attempt asks a failed server anyway, and so how soon a busy client notices that it
 	// is back.

@@ -46,8 +46,8 @@ func (s *session) Release(_ context.Context, request wire.Release, done callback
 	s.claim.release(request, done)
 }
 
-// acquire runs rounds of votes until one is decisive. It repeats a split vote after a random pause, or simultaneous
-// tries at a free lock could all hear that it is busy.
+// acquire runs rounds of votes until one is decisive. If the votes are split among rivals, it tries again after a
+// random pause. Otherwise simultaneous callers could all be told that a free lock is busy.
 func (s *session) acquire(ctx context.Context, request wire.Acquire, limit time.Duration) (transport.Result, error) {
 	if s.claim != nil {
 		// Undo the previous claim, which is still held if the caller has rejected a grant that came too late.
@@ -68,7 +68,8 @@ func (s *session) acquire(ctx context.Context, request wire.Acquire, limit time.
 		if !isSettled {
 			return transport.Result{}, transport.ErrLeft
 		}
-		// An older key belongs to a holder or a dead client, since a rival would have undone its vote within a few round trips.
+		// Retry a split vote only while a refusing key is new. A rival undoes a failed attempt within a few round
+		// trips, so an older key belongs to a holder or a dead client.
 		isFinal := !r.isSplit() || r.rivalsAge() > min(max(longestTrip, 4*(now()-r.sent)), limit)
 		if isFinal && r.attempt.Outcome == vote.Taken {
 			return r.refused()
@@ -88,8 +89,8 @@ func (s *session) acquire(ctx context.Context, request wire.Acquire, limit time.
 	}
 }
 
-// minRounds is how many split votes are tried even beyond the time limit. Distant rivals fit only a few rounds into
-// that limit, too few for the random pauses to separate them.
+// minRounds is how many rounds are tried after split votes, even beyond the time limit. With distant servers, only a
+// few rounds fit into that limit, too few for the random pauses to separate the rivals.
 const minRounds = 8
 
 // callback receives the result of a renewal or a release. It must not block.

@@ -6,7 +6,8 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-// tally turns the replies to a renewal or a release into the answer of one primary.
+// tally merges the servers' replies to a renewal or a release into one answer, in the form that a single primary would
+// give.
 type tally struct {
 	*Quorum
 	majority       vote.Majority

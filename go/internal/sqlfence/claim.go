@@ -33,7 +33,7 @@ func ClaimInTransaction(ctx context.Context, tx Transaction, dialect Dialect, gr
 	case dialect == SQLite:
 		return forEach(grants, func(g wire.GrantID) error { return upsert(ctx, tx, wire.UpsertInSQLite, g) })
 	}
-	// All rows are locked before the first read makes the snapshot.
+	// In MySQL, the first read fixes the transaction's snapshot. So lock all rows before reading any.
 	for _, grant := range grants {
 		if _, err := tx.exec(ctx, wire.LockInMySQL, grant.RowName()); err != nil {
 			return err
@@ -63,8 +63,8 @@ func upsert(ctx context.Context, tx Transaction, statement string, grant wire.Gr
 	return later
 }
 
-// claimInMySQL reads the row from the transaction's snapshot, and changes it only if that was current.
-// An upsert would succeed, and leave the transaction with its old snapshot.
+// claimInMySQL reads the lock's row from the transaction's snapshot, and updates it only if the row has not changed
+// since. That detects a snapshot from before the previous holder's commit, which an upsert would not notice.
 func claimInMySQL(ctx context.Context, tx standardTransaction, grant wire.GrantID) error {
 	var turn, fence int64
 	var holder string

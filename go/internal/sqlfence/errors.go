@@ -94,7 +94,8 @@ func hasCode(err error, codes ...string) bool {
 	if errors.As(err, &coded) {
 		return slices.Contains(codes, coded.SQLState())
 	}
-	// A number after a colon or a dot may be part of an address.
+	// Split the text into words, but keep colons, dots and hyphens inside them, so that a part of an address, such as a
+	// port, is not taken for a code.
 	words := strings.FieldsFunc(err.Error(), func(letter rune) bool {
 		return !unicode.IsLetter(letter) && !unicode.IsDigit(letter) && !strings.ContainsRune(":.-", letter)
 	})

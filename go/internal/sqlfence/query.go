@@ -1,8 +1,8 @@
 package sqlfence
 
-// Fencing through the user's Query function, which may wrongly use a pool, return no rows or swallow errors. So a fence
-// succeeds only if the last statement returns the expected random nonce, and only if the earlier statements have run in
-// the same transaction.
+// This file fences a transaction through the user's Query function, which may wrongly use a pool, return no rows or
+// swallow errors. So a fence succeeds only if the last statement returns the expected random nonce, and only if the
+// earlier statements have run in the same transaction.
 
 import (
 	"errors"
@@ -28,7 +28,7 @@ type queryFence struct {
 	nonce int64
 }
 
-// ClaimByQuery claims the grants' rows, and proves that the function runs in one open transaction.
+// ClaimByQuery claims the grants' rows, and verifies that query runs all statements in one open transaction.
 func ClaimByQuery(query Query, dialect Dialect, grants []wire.GrantID) error {
 	f := queryFence{query: query, nonce: minNonce + rand.Int64N(minNonce)}
 	switch dialect {
@@ -44,8 +44,8 @@ func ClaimByQuery(query Query, dialect Dialect, grants []wire.GrantID) error {
 }
 
 func (f queryFence) claimInPostgreSQL(grants []wire.GrantID) error {
-	// Read the stamp that identifies the transaction before the write, since some libraries commit after each write,
-	// and only then.
+	// Read a stamp that identifies the transaction, so that the last statement can check that it runs in the same one.
+	// Read it before the write, since some libraries commit after each write but not after a read.
 	first := grants[0]
 	stamp := wire.StartStamp
 	seen, err := f.number(first, first.ReadStamp(f.nonce, stamp))
@@ -71,8 +71,8 @@ func (f queryFence) claimInSQLite(grants []wire.GrantID) error {
 	if err := f.mustFail(wire.FailsInSQLite); err != nil {
 		return err
 	}
-	// If each statement runs in a transaction of its own, the savepoint is gone by the next statement, and releasing it
-	// fails.
+	// Set and release a savepoint, to check that the statements share a transaction. If each ran in its own, the
+	// savepoint would be gone, and releasing it would fail.
 	if err := f.exec(wire.Savepoint); err != nil {
 		return err
 	}
@@ -83,7 +83,7 @@ func (f queryFence) claimInSQLite(grants []wire.GrantID) error {
 }
 
 func (f queryFence) claimInMySQL(grants []wire.GrantID) error {
-	// All rows are locked before the first read makes the snapshot.
+	// In MySQL, the first read fixes the transaction's snapshot. So lock all rows before reading any.
 	if err := f.exec(wire.LockRowsInMySQL(grants)); err != nil {
 		return err
 	}
@@ -107,8 +107,8 @@ func (f queryFence) claimInMySQL(grants []wire.GrantID) error {
 	})
 }
 
-// probeInMySQL makes a write that only an open transaction can undo. If the savepoint cannot be prepared,
-// it returns a further condition for the verdict instead.
+// probeInMySQL tests for an open transaction: it makes a write, and rolls it back to a savepoint. If the server refuses
+// SAVEPOINT as a prepared statement, it returns an SQL condition for the fence's final check instead.
 func (f queryFence) probeInMySQL(grant wire.GrantID) (condition string, _ error) {
 	err := f.exec(wire.Savepoint)
 	if err != nil && cannotPrepare(err) {

@@ -43,7 +43,8 @@ func AsTransaction(given any) (Transaction, error) {
 		"transaction, and pass its *sql.Tx, pgx.Tx or *gorm.DB, or else %s", given, queryLine)
 }
 
-// withArguments returns the *sql.Tx inside a transaction of bun, whose own methods drop the arguments of $1.
+// withArguments returns the *sql.Tx inside a transaction of the library bun, and any other tx unchanged. The methods of
+// bun do not pass on the arguments for placeholders such as $1.
 func withArguments(tx sqlTx) sqlTx {
 	value := reflect.ValueOf(tx)
 	if !value.MethodByName("NewRaw").IsValid() || reflect.Indirect(value).Kind() != reflect.Struct {
@@ -69,7 +70,7 @@ func gormPool(given any) any {
 		if !exists {
 			return nil
 		}
-		// A nil pointer on the way gives the zero Value.
+		// Ignore the error: a nil embedded pointer gives the zero Value, for which this function returns nil.
 		value, _ = value.FieldByIndexErr(field.Index)
 	}
 	if !value.IsValid() || !value.CanInterface() {
@@ -159,7 +160,7 @@ type noRow struct{}
 func (noRow) Scan(...any) error { return sql.ErrNoRows }
 
 func (tx pgxTransaction) RollBack(ctx context.Context) {
-	// With a context that has ended, pgx would close the connection instead.
+	// Roll back with a fresh timeout. Given a context that has ended, pgx would close the connection instead.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), transport.MaxLimit)
 	defer cancel()
 	_ = tx.Rollback(ctx)

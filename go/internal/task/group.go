@@ -3,7 +3,7 @@ package task
 
 import "sync"
 
-// Group is a [sync.WaitGroup] that admits nobody once it is waited for.
+// Group is a [sync.WaitGroup] that refuses new members once ShutAndWait has been called.
 type Group struct {
 	mu      sync.Mutex
 	isShut  bool

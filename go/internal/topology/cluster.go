@@ -10,11 +10,11 @@ import (
 
 // clusterRules decide which nodes to ask for a cluster's slot map, and which to believe.
 //
-// A node that is cut off keeps its old map, and a former primary takes writes until it notices. So a
-// round asks three nodes. If they disagree, it asks more, and each for its epoch.
+// A node that is cut off keeps its old map, and a former primary takes writes until it notices. So each refresh of the
+// map, called a round, asks three nodes. If they disagree, it asks more nodes, and also asks each for its epoch.
 //
-// The client knows its cluster by the ids of the nodes, since a dead node's address may go to another
-// cluster, which would grant locks that are held here.
+// The client identifies its cluster by node IDs and not by addresses. A dead node's address may go to another cluster,
+// which would grant locks that are held in this one.
 type clusterRules struct {
 	adopted *SlotMap
 	ids     knownIDs
@@ -28,8 +28,8 @@ type clusterRules struct {
 	// hasLateDissent says that a node has given a different slot map after its round had ended, which calls for a new
 	// round.
 	hasLateDissent bool
-	// isStandingHidden says that a node has not shown its epoch, as when CLUSTER INFO is refused. Asking again would
-	// only fill the ACL LOG.
+	// isStandingHidden says that a node has not shown its epoch, as when CLUSTER INFO is refused. No node is then asked
+	// for it again, since that would only fill the ACL LOG.
 	isStandingHidden bool
 	round            *clusterRound
 }
@@ -53,7 +53,7 @@ func (c *clusterRules) beginRound(now time.Time, why reason, _ *sources) {
 	c.round = &clusterRound{reason: why, began: now, size: panel, isDisputed: c.hasLateDissent}
 	c.hasLateDissent = false
 	if why == afterFailure {
-		// The usual nodes may be cut off together, so a failure brings in another one.
+		// After a failure, ask one more node, since the usual ones may all be cut off together.
 		c.round.size++
 	}
 }
@@ -90,7 +90,8 @@ func (c *clusterRules) handleMap(now time.Time, from string, m *SlotMap, s *sour
 		s.close(from)
 		return
 	}
-	// One node alone never changes the map, since it may be the stale one.
+	// This map has arrived outside of a round. Do not adopt it, since this one node may be out of date. If the node has
+	// newly begun to disagree, ask for a new round.
 	if c.adopted != nil {
 		dissents := !m.HasSameOwners(c.adopted)
 		c.hasLateDissent = c.hasLateDissent || dissents && !state.dissents
@@ -121,7 +122,8 @@ func (c *clusterRules) advance(now time.Time, s *sources) (Report, bool) {
 	round.askMore(now, own, s)
 	c.askForStandings(now, s)
 	if len(own) == 0 || c.isReplaced(now, s) {
-		// Only the answers of all nodes can show that the cluster is gone.
+		// No node of our cluster has answered, or the cluster seems to have been replaced. Clear firstAnswer, so that
+		// the round waits for all answers before it gives the cluster up.
 		round.firstAnswer = time.Time{}
 	} else if round.firstAnswer.IsZero() {
 		round.firstAnswer = now
@@ -135,8 +137,8 @@ func (c *clusterRules) advance(now time.Time, s *sources) (Report, bool) {
 	return verdict, true
 }
 
-// requiredProof demands one of the cluster's node ids from every server. Even a new slot map may name an address that
-// has gone to another cluster, until this cluster has noticed its node's death.
+// requiredProof requires every server to know one of this cluster's node IDs before the client uses it. Even a new slot
+// map may name an address that has gone to another cluster, until this cluster notices that its node is dead.
 func (c *clusterRules) requiredProof(string, *sources) Proof {
 	return Proof{NodeIDs: slices.Sorted(maps.Keys(c.ids))}
 }
@@ -154,19 +156,23 @@ func (c *clusterRules) ownVotes(s *sources) []*nodeVote {
 	return filter(c.round.votes, func(vote *nodeVote) bool { return !c.isOfStranger(vote) })
 }
 
-// rivalVotes returns the votes of the foreign cluster that answers at the largest number of seeds.
+// rivalVotes returns the answers from one foreign cluster: the one that answers at the most seeds (the addresses that
+// the user has listed).
 func (c *clusterRules) rivalVotes(s *sources) []*nodeVote {
 	return clusterAtMostSeeds(filter(c.round.votes, c.isOfStranger), s)
 }
 
-// isReplaced reports whether the answers so far say that the cluster was set up anew at the seeds.
+// isReplaced reports whether the answers so far show that a new cluster has replaced the known one at the user's seed
+// addresses.
 func (c *clusterRules) isReplaced(now time.Time, s *sources) bool {
 	own := len(c.ownVotes(s))
 	seeds := countSeeds(c.rivalVotes(s), s)
 	if s.isMostOfListed(seeds) {
 		return seeds > own
 	}
-	// Nodes that refuse connections are gone. Silent ones may only be out of reach.
+	// Another cluster has at most half of the seeds, so switch to it only if our own nodes are gone. A quick round
+	// without an answer from them means that they refuse connections. Silent nodes may only be out of reach, so allow
+	// them giveUpAfter.
 	areGone := now.Sub(c.round.began) < agreementTimeout || now.Sub(c.lastContact) > giveUpAfter
 	return seeds > 0 && own == 0 && areGone
 }
@@ -201,7 +207,7 @@ func (c *clusterRules) conclude(now time.Time, s *sources) Report {
 		c.lastFailure = c.failureOfRound()
 		return Report{Err: c.lastFailure.Err}
 	}
-	// In a tie, the adopted map stays unless it has just failed.
+	// In a tie, prefer the current map. If a failed request has caused this round, prefer a different map instead.
 	winner := winningMap(votes, func(m *SlotMap) bool { return m.HasSameOwners(c.adopted) != hasFailed })
 	clear(c.ids)
 	for _, supporter := range factionOf(winner, votes) {
@@ -238,17 +244,18 @@ func OfAnotherCluster(address string) error {
 }
 
 const (
-	// clusterInterval is the time between routine refreshes of the slot map. A rolling replacement takes longer for
-	// each node.
+	// clusterInterval is the time between routine refreshes of the slot map. It is shorter than a rolling replacement
+	// takes for one node, so the client learns of new nodes in time.
 	clusterInterval = 10 * time.Second
 	// refusedInterval replaces clusterInterval after a permanent refusal, such as a missing permission.
 	refusedInterval = 10 * time.Minute
-	// retryInterval replaces clusterInterval until there is a first map, and after a failure. Requests to a primary
-	// that hangs fail seconds apart, so the next failure would show the successor too late.
+	// retryInterval replaces clusterInterval until there is a first map, and after a request has failed. Requests to a
+	// hung primary fail only seconds apart, so refreshing only after each failure would find the new primary too late.
 	retryInterval = time.Second
 	// failoverTime is how long a cluster with the default settings may take to notice a dead primary.
 	failoverTime = 30 * time.Second
-	// giveUpAfter is how long all known nodes must be silent before the client follows another cluster at a minority of
-	// its seeds. A cluster with the default settings replaces nodes that are cut off sooner.
+	// giveUpAfter is how long all known nodes must be silent before the client switches to another cluster that answers
+	// at only a minority of the seeds. A cluster with the default settings needs less time to replace nodes that are
+	// cut off.
 	giveUpAfter = time.Minute
 )

@@ -11,12 +11,12 @@ type clusterRound struct {
 	began  time.Time
 	// size is how many nodes should have answered or be answering.
 	size int
-	// nextWidening is when to ask one more node. It is zero once two have answered, or none is left.
+	// nextWidening is when to ask one more node. It is zero once two nodes have answered, or no node is left to ask.
 	nextWidening time.Time
-	// isDisputed says that nodes disagree, so the round asks all that it may.
+	// isDisputed says that nodes disagree, so the round asks every node that mayAsk allows.
 	isDisputed bool
-	// firstAnswer is when the first map of this cluster arrived. It is zero until then, and while the round is about to
-	// give the cluster up.
+	// firstAnswer is when the first map of this cluster arrived. It is zero until then, and also while the cluster
+	// seems to have been replaced by another.
 	firstAnswer time.Time
 	asked       []string
 	votes       []*nodeVote
@@ -40,15 +40,15 @@ func (r *clusterRound) addStanding(from string, standing Standing) {
 	}
 }
 
-// noteAsked counts a source as asked in this round, even if it is answering the question of an earlier round.
+// noteAsked records a node as asked in this round, even if it is answering the question of an earlier round.
 func (r *clusterRound) noteAsked(source string) {
 	if !slices.Contains(r.asked, source) {
 		r.asked = append(r.asked, source)
 	}
 }
 
-// askMore asks further nodes: one for each that has failed, one more whenever the others are slow, and all that it may
-// in a dispute.
+// askMore asks further nodes: a replacement for each that has failed, and one more whenever the others are slow. If the
+// nodes disagree, it asks every node that mayAsk allows.
 func (r *clusterRound) askMore(now time.Time, own []*nodeVote, s *sources) {
 	isWideningDue := !r.nextWidening.IsZero() && !now.Before(r.nextWidening)
 	if isWideningDue {
@@ -79,8 +79,8 @@ func (r *clusterRound) askMore(now time.Time, own []*nodeVote, s *sources) {
 	}
 }
 
-// mayAsk reports whether this round may still ask a source. The limit on questions never applies to seeds, since all
-// other nodes may have been replaced.
+// mayAsk reports whether this round may still ask a node. maxLearnedAsked limits only discovered nodes. The user's
+// seeds are exempt, since all other nodes may have been replaced.
 func (r *clusterRound) mayAsk(source string, s *sources) bool {
 	if slices.Contains(r.asked, source) || s.isPending(source) {
 		return false
@@ -93,8 +93,8 @@ func (r *clusterRound) end(s *sources) time.Time {
 	if r.firstAnswer.IsZero() {
 		return time.Time{}
 	}
-	// Wait for a second seed: all agreement so far may come from one foreign node at a seed, and the nodes that it has
-	// named.
+	// Do not treat the answers as agreed while a second seed may still answer. The first seed's address may have gone
+	// to another cluster, and all other answers may come from nodes that it has named.
 	lacksSeeds := countSeeds(r.votes, s) < 2 && slices.ContainsFunc(s.awaited(), s.isListed)
 	isAgreed := countNodes(r.votes) >= 2 && !r.isDisputed && !lacksSeeds
 	return r.firstAnswer.Add(waitForOthers(isAgreed, s))

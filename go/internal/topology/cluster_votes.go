@@ -15,8 +15,8 @@ type nodeVote struct {
 	wasAskedForStanding bool
 }
 
-// clusterAtMostSeeds returns the votes of the cluster that answers at the largest number of the user's seeds. The other
-// nodes do not count, or a large cluster would win with one reused address.
+// clusterAtMostSeeds returns the votes of the cluster that answers at the largest number of the user's seed addresses.
+// It disregards answers from other addresses, or a large foreign cluster could win by taking over a single seed.
 func clusterAtMostSeeds(votes []*nodeVote, s *sources) []*nodeVote {
 	if len(votes) == 0 {
 		return nil
@@ -33,8 +33,9 @@ func countSeeds(votes []*nodeVote, s *sources) int {
 	return count(votes, func(vote *nodeVote) bool { return s.isListed(vote.source) })
 }
 
-// winningMap chooses among the votes of one cluster: the newest epoch, then the most nodes, then the
-// map that is preferred. Epochs count only if each side has shown one.
+// winningMap chooses among the slot maps from one cluster's nodes. It goes by state and epoch, then by the number of
+// nodes that agree, then by whether all slots are served, and last by isPreferred. State and epoch are compared only if
+// they are known for every map.
 func winningMap(votes []*nodeVote, isPreferred func(*SlotMap) bool) *nodeVote {
 	standingOf := func(vote *nodeVote) Standing {
 		return firstBest(factionOf(vote, votes), func(ally *nodeVote) rank { return ally.standing.rank() }).standing
@@ -50,16 +51,16 @@ func winningMap(votes []*nodeVote, isPreferred func(*SlotMap) bool) *nodeVote {
 	})
 }
 
-// rank orders standings by trustworthiness. A healthy cluster state counts before the epoch, since a node that is cut
-// off raises its epoch in failed elections.
+// rank orders standings by trustworthiness. A healthy cluster state matters more than the epoch, since a node that is
+// cut off raises its epoch in failed elections.
 func (s Standing) rank() rank { return rank{oneIf(s.IsShown), oneIf(s.IsOK), s.Epoch} }
 
 func factionOf(vote *nodeVote, votes []*nodeVote) []*nodeVote {
 	return filter(votes, func(other *nodeVote) bool { return other.faction == vote.faction })
 }
 
-// countNodes returns a lower bound on the distinct nodes among the votes. One node may have answered both under the
-// user's name for it and under its own.
+// countNodes returns a lower bound on the distinct nodes among the votes. One node may have answered twice: at the
+// address that the user has listed, and at the one that it announces.
 func countNodes(votes []*nodeVote) int {
 	announced := count(votes, func(vote *nodeVote) bool { return slices.Contains(vote.slots.nodes, vote.source) })
 	return max(announced, len(votes)-announced)

@@ -28,7 +28,8 @@ func firstBest[T any](candidates []T, rankOf func(T) rank) T {
 	return best
 }
 
-// lastBest is firstBest from the other end. Ties go as in the Rust client, so that both choose alike.
+// lastBest is like firstBest, but the last candidate wins a tie. It is used where the Rust client does so, so that both
+// choose alike.
 func lastBest[T any](candidates []T, rankOf func(T) rank) T {
 	reversed := slices.Clone(candidates)
 	slices.Reverse(reversed)

@@ -94,7 +94,8 @@ type Primary struct {
 	RunID string
 	// Peers has the other sentinels, or is nil if the question did not ask for them.
 	Peers *Peers
-	// IsNewConnection says that another process may have answered than last time.
+	// IsNewConnection says that the answer came over a new connection, so it may be from another process than the last
+	// one.
 	IsNewConnection bool
 }
 
@@ -120,9 +121,9 @@ type Opinion struct {
 	Address string
 }
 
-// supersedes reports whether other differs from o without a newer epoch, so that its sentinel may just be behind. Equal
-// epochs count, since a sentinel that learns of a failover between two commands gives the new primary with the old
-// epoch.
+// supersedes reports whether other differs from o and has no newer epoch, so that its sentinel may just be behind. That
+// includes an equal epoch: a sentinel that learns of a failover between our two commands reports the new primary with
+// the old epoch.
 func (o Opinion) supersedes(other Opinion) bool { return other.Epoch <= o.Epoch && other != o }
 
 // ids returns the ids of the listed sentinels in their order, and skips unknown ones.

@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// rules are what differs between a cluster and sentinels: whom a round asks, and whom it believes.
+// rules are the part of a [View] that differs between a cluster and sentinels. They decide which servers to ask in a
+// round (one refresh of the primaries), and whose answers to believe.
 type rules interface {
 	// interval is the time between two rounds while the client is in use and nothing fails.
 	interval() time.Duration
@@ -14,7 +15,7 @@ type rules interface {
 	idleQuestion() Question
 
 	beginRound(now time.Time, why reason, s *sources)
-	// isInRound reports whether a round waits for answers. It then ends with a verdict.
+	// isInRound reports whether a round is waiting for answers. Such a round ends when advance returns a verdict.
 	isInRound() bool
 	// deadline is when the round stops waiting for the slower sources, or zero.
 	deadline(s *sources) time.Time
@@ -81,8 +82,8 @@ func (k knownIDs) containsAny(ids []string) bool {
 	return slices.ContainsFunc(ids, func(id string) bool { return !k[id].IsZero() })
 }
 
-// areStrangers reports whether two lists of ids have none in common. A service that hides its ids is
-// never taken for a stranger.
+// areStrangers reports whether two lists of IDs have none in common. It is false if either is empty, so a service that
+// hides its IDs is never taken for another deployment.
 func areStrangers(ids, others []string) bool {
 	return len(ids) > 0 && len(others) > 0 && !overlap(ids, others)
 }

@@ -9,7 +9,7 @@ import (
 
 // sentinelRound collects fresh answers from the sentinels while requests wait for a confirmed primary.
 type sentinelRound struct {
-	// firstAnswer is when the first answer arrived that the client could follow.
+	// firstAnswer is when the first usable answer about the primary arrived.
 	firstAnswer time.Time
 	isUnanimous bool
 	// heard has the sources that have answered or failed.
@@ -31,7 +31,8 @@ func (r *sentinelRules) advanceRound(now time.Time, s *sources) (Report, bool) {
 		round.firstAnswer = now
 	}
 	wrongAddresses, others := round.failuresOfListed(s)
-	// One sentinel that does not know the name of the primary may only be new.
+	// Report a wrong setting only if most of the listed addresses show one. A single sentinel that does not know the
+	// primary's name may just be new.
 	if r.adopted == nil && len(group.votes) == 0 && s.isMostOfListed(len(wrongAddresses)) {
 		r.round = nil
 		return Report{Err: mostTelling(wrongAddresses).Err}, true

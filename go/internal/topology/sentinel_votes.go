@@ -15,8 +15,9 @@ type sentinelVote struct {
 	peers  Peers
 }
 
-// isInGroupWith reports whether two sentinels belong to one group. It is not enough that one lists the other's address:
-// sentinels never remove a dead peer, and another group may have reused its address.
+// isInGroupWith reports whether two sentinels belong to one group, that is, one Sentinel deployment. It is not enough
+// that one lists the other's address: sentinels never remove a dead peer, and another deployment may have reused its
+// address.
 func (v sentinelVote) isInGroupWith(other sentinelVote) bool {
 	return v.peers.AreHidden || other.peers.AreHidden ||
 		v.report.Address == other.report.Address ||
@@ -24,15 +25,15 @@ func (v sentinelVote) isInGroupWith(other sentinelVote) bool {
 		v.peers.lists(other.source) && other.peers.lists(v.source)
 }
 
-// isSameSentinel reports whether two votes come from one sentinel at two addresses. It compares their peers, since a
-// sentinel lists all of its group but itself.
+// isSameSentinel reports whether two votes come from one sentinel at two addresses. It compares their lists of peers:
+// each sentinel lists all others but not itself, so two sentinels have different lists.
 func (v sentinelVote) isSameSentinel(other sentinelVote) bool {
 	ids := sortedSet(v.peers.ids())
 	return len(ids) > 0 && slices.Equal(ids, sortedSet(other.peers.ids())) && v.report.Opinion == other.report.Opinion
 }
 
-// groupAtMostAddresses returns the votes of the group that answers at the largest number of the addresses that the user
-// has listed.
+// groupAtMostAddresses returns the votes of one Sentinel deployment: the one that answers at the most addresses that
+// the user has listed.
 func groupAtMostAddresses(votes []sentinelVote, s *sources) []sentinelVote {
 	if len(votes) == 0 {
 		return nil
@@ -56,7 +57,8 @@ func countListed(votes []sentinelVote, s *sources) int {
 	return count(votes, func(vote sentinelVote) bool { return s.isListed(vote.source) })
 }
 
-// tally has the votes of one group, and counts them once for each sentinel.
+// tally has the answers from the sentinels of one deployment. It counts each sentinel once, even if that answers at two
+// addresses.
 type tally struct {
 	votes   []sentinelVote
 	sources *sources
@@ -105,9 +107,12 @@ func (t tally) majorityReports(health wire.Health, vote sentinelVote) bool {
 	return t.countSentinels(agreeing) >= t.majority
 }
 
-// winner returns the vote to follow. It prefers the highest epoch, and within it the primary that most sentinels name:
-// SENTINEL MONITOR resets the epoch, so only their number tells the reconfigured sentinels from one that was left out.
-// For the same reason, a higher epoch with a dead primary yields to a majority.
+// winner returns the vote whose primary the client should use. It prefers the highest epoch, and then the primary that
+// most sentinels name.
+//
+// Epochs alone are not enough, since SENTINEL MONITOR resets them: a sentinel that was left out of a reconfiguration
+// can have an equal or higher epoch. So if the preferred primary is down, one that a majority reports as up wins
+// instead.
 func (t tally) winner(followed string) sentinelVote {
 	newest := lastBest(t.votes, func(vote sentinelVote) rank {
 		return rank{
@@ -129,9 +134,10 @@ func (t tally) winner(followed string) sentinelVote {
 	return newest
 }
 
-// countSentinels returns a lower bound on the distinct sentinels among the votes. One may answer both under the user's
-// name for it and at the address that it announces. The documented permissions do not let a client ask a sentinel for
-// its id, so this takes the larger of two sets whose members are certain to differ.
+// countSentinels returns a lower bound on the distinct sentinels among the votes. One sentinel may answer twice: at the
+// address that the user has listed, and at the one that it announces. The documented permissions do not let a client
+// ask a sentinel for its ID. So this builds two sets that are certain to have no duplicates, and returns the size of
+// the larger.
 func (t tally) countSentinels(votes []sentinelVote) int {
 	var announced, aliases []sentinelVote
 	for _, vote := range votes {

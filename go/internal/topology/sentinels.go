@@ -9,14 +9,14 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-// sentinelRules decide whom to ask for the primary of a group of sentinels, and whom to believe.
+// sentinelRules decide which sentinels to ask for the primary, and whose answers to believe.
 //
-// After a manual failover, the old primary takes writes and calls itself a primary for ten seconds.
-// Only the sentinels know better, so each round asks all of them. The client follows each new answer
-// at once, except in a round that requests wait for.
+// After a manual failover, the old primary takes writes and calls itself a primary for ten seconds. Only the sentinels
+// know better, so each refresh (a round) asks all of them. The client usually acts on each answer at once. While
+// requests are waiting for a confirmed primary, it first collects the answers.
 //
-// The client knows its group by the ids that the sentinels report, since a dead sentinel's address may
-// go to another group with the same name for its primary.
+// The client identifies its group of sentinels by the IDs that they report, and not by addresses. A dead sentinel's
+// address may go to another group whose primary has the same name.
 type sentinelRules struct {
 	adopted *adoptedPrimary
 	ids     knownIDs
@@ -37,7 +37,7 @@ type member struct {
 	report  *Primary
 	peers   Peers
 	peersAt time.Time
-	// isTrusted says that the sentinel belongs to the group of the primary that the client follows.
+	// isTrusted says that the sentinel belongs to the same deployment as the primary that the client uses.
 	isTrusted bool
 }
 
@@ -63,8 +63,8 @@ func (r *sentinelRules) beginRound(now time.Time, why reason, s *sources) {
 	}
 }
 
-// questionFor returns what to ask a sentinel. It includes the peers every peersInterval, and whenever the sentinel is
-// not yet trusted or disagrees, since they identify its group.
+// questionFor returns what to ask a sentinel. It asks for the sentinel's peers too, which identify its deployment, if
+// the sentinel is not yet trusted or disagrees about the primary, and otherwise every peersInterval.
 func (r *sentinelRules) questionFor(now time.Time, source string) Question {
 	m := r.members[source]
 	if m == nil || !m.isTrusted || now.Sub(m.peersAt) >= peersInterval {
@@ -77,8 +77,8 @@ func (r *sentinelRules) questionFor(now time.Time, source string) Question {
 }
 
 func (r *sentinelRules) handleReply(now time.Time, from string, reply Event, s *sources) {
-	// A new connection resets the trust in a sentinel. Until then the trust lasts, even if the sentinel is reset and
-	// forgets its peers.
+	// On a new connection, forget the sentinel, since another process may answer at its address. On the same connection
+	// it stays trusted, even if it is reset and forgets its peers.
 	switch reply := reply.(type) {
 	case Hello:
 		delete(r.members, from)
@@ -149,21 +149,22 @@ func (r *sentinelRules) isKnown(peers Peers, runID string) bool {
 	return peers.AreHidden || r.ids.containsAny(peers.ids()) || runID != "" && runID == r.adopted.runID
 }
 
-// isOutdated reports whether a sentinel may have given this answer before the failover that the client has followed.
-// Only sentinels that still name another primary when asked again may lead the client back to it.
+// isOutdated reports whether this answer disagrees with the client's current primary, and may date from before the
+// client switched to it. Such an answer is ignored, so the client switches back only if sentinels name the old primary
+// when asked again.
 func (r *sentinelRules) isOutdated(opinion Opinion, askedAt time.Time) bool {
 	return r.adopted != nil && r.adopted.supersedes(opinion) && !askedAt.After(r.adopted.since)
 }
 
-// notePeers adds a sentinel's peers to the sources, unless it belongs to another group. It also adds peers that are
-// reported down, since the reporting sentinel may be the one that is cut off.
+// notePeers adds a sentinel's peers to the sentinels that the client asks, unless that sentinel belongs to another
+// deployment. It also adds peers that are reported down, since the reporting sentinel may be the one that is cut off.
 func (r *sentinelRules) notePeers(now time.Time, from string, m *member, s *sources) {
 	isStranger := r.adopted != nil && !m.isTrusted
 	s.state(from).dissents = isStranger
 	if isStranger {
 		return
 	}
-	// Record the sentinel itself too, since no other names the last one of a group.
+	// Record the answering sentinel too. If it is the only one left, no peer names it, and it would be forgotten.
 	s.learn(now, from)
 	if r.adopted != nil {
 		r.learnIDs(now, m.peers)
@@ -198,7 +199,7 @@ func (r *sentinelRules) advance(now time.Time, s *sources) (Report, bool) {
 	if r.round != nil {
 		return r.advanceRound(now, s)
 	}
-	// The first primary comes from a round, which waits for more than the first answer.
+	// Do not choose the first primary from a single answer. Leave that to a round, which waits for several.
 	if r.adopted == nil {
 		return Report{}, false
 	}
@@ -219,8 +220,8 @@ func (r *sentinelRules) votes(areTrusted bool, s *sources) []sentinelVote {
 	return votes
 }
 
-// group returns the tally of the sentinels that the client should believe. isNew says that they are not the group of
-// the primary that it follows.
+// group returns the tally of the sentinels that the client should believe. isNew says that the client has no primary
+// yet, or that these sentinels have replaced the deployment of its primary.
 func (r *sentinelRules) group(s *sources) (group tally, isNew bool) {
 	own := newTally(r.votes(true, s), s)
 	rival := newTally(groupAtMostAddresses(r.votes(false, s), s), s)
@@ -230,14 +231,16 @@ func (r *sentinelRules) group(s *sources) (group tally, isNew bool) {
 	return own, false
 }
 
-// isReplaced reports whether the group was set up anew at most of the listed addresses. A group that
-// has merely inherited some of them has sentinels elsewhere, too.
+// isReplaced reports whether a new Sentinel deployment has replaced the known one at most of the user's addresses.
+// While known sentinels still answer, the new ones must outnumber them, and have all their peers at known addresses.
+// Otherwise they may be an unrelated deployment that has inherited some addresses.
 func (r *sentinelRules) isReplaced(own, rival tally, s *sources) bool {
 	listed := countListed(rival.votes, s)
 	if !s.isMostOfListed(listed) {
 		return false
 	}
-	// A sentinel that has only closed its connection may still speak for the known group.
+	// Decide only once every sentinel has answered or failed. One that has merely closed its connection may still
+	// answer for the known deployment.
 	isHeard := func(source string) bool {
 		m := r.members[source]
 		return s.hasFailed(source) || s.isConnected(source) && m != nil && m.report != nil
@@ -264,7 +267,8 @@ func (r *sentinelRules) choose(now time.Time, s *sources) Report {
 	winner := group.winner(followed)
 	opinion := winner.report.Opinion
 	if !group.hasMajority() {
-		// Only a majority shows that the sentinels were set up anew, and are not just behind.
+		// Without a majority, keep the current primary unless the winner has a newer epoch. These sentinels may just be
+		// behind; only a majority shows that they were set up anew.
 		if !isNew && r.adopted.supersedes(opinion) {
 			return Report{}
 		}
@@ -281,7 +285,8 @@ func (r *sentinelRules) choose(now time.Time, s *sources) Report {
 	if isNew {
 		r.trustOnly(now, group.votes)
 	}
-	// Discard the answers that the winner supersedes, since their sentinels may have switched since.
+	// Discard the answers that disagree with the winner and have no newer epoch. Their sentinels may have learnt of the
+	// failover since.
 	for _, m := range r.members {
 		if m.report != nil && opinion.supersedes(m.report.Opinion) {
 			m.report = nil
@@ -302,9 +307,9 @@ func (r *sentinelRules) trustOnly(now time.Time, votes []sentinelVote) {
 	}
 }
 
-// requiredProof demands the known run id from a primary that a majority reports as down: until a failover, the
-// sentinels name its address even if that has been reused. While they reach their primary, its run id proves nothing,
-// since they learn of a restart late.
+// requiredProof requires the known run ID from a primary that a majority of the sentinels reports as down. Until a
+// failover they keep naming its address, which another server may have taken. A primary that they can reach is not
+// checked: they learn of a restart late, so their run ID may be out of date.
 func (r *sentinelRules) requiredProof(address string, s *sources) Proof {
 	group := newTally(r.votes(true, s), s)
 	i := slices.IndexFunc(group.votes, func(vote sentinelVote) bool {

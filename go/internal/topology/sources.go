@@ -23,7 +23,7 @@ type sourceState struct {
 	askedAt   time.Time
 	// hasFailed says that the source's last completed question has failed.
 	hasFailed bool
-	// dissents says that the source's last answer was not the one that the view follows.
+	// dissents says that the source's last answer disagreed with what the view has adopted.
 	dissents bool
 	// namedAt and firstNamedAt are when a trusted source last and first named this one.
 	namedAt, firstNamedAt time.Time
@@ -77,9 +77,8 @@ func (s *sources) awaited() []string {
 	return filter(s.all(), func(source string) bool { return s.isPending(source) && !s.hasFailed(source) })
 }
 
-// inOrder returns all sources in the order in which to ask them. Those that have failed or disagreed come last, and
-// connected ones before the rest. Among equals the one that was asked longest ago comes first, so that each gets its
-// turn.
+// inOrder returns all sources in the order in which to ask them. Those that have failed or disagreed come last. Within
+// each part, connected sources come first, and then those that were asked longest ago, so that all are asked in time.
 func (s *sources) inOrder() []string {
 	position := func(source string) int {
 		if i := slices.Index(s.listed, source); i >= 0 {
@@ -99,9 +98,9 @@ func (s *sources) inOrder() []string {
 	})
 }
 
-// youngestFirst returns all sources, with the most recently named healthy ones first, since those are likeliest to be
-// alive and to stay. During a rolling replacement, an idle client would otherwise spend its few requests on servers
-// that are gone.
+// youngestFirst returns all sources, beginning with the healthy ones that other sources have named most recently. Those
+// are likeliest to be alive and to stay. During a rolling replacement, an idle client would otherwise spend its few
+// requests on servers that are gone.
 func (s *sources) youngestFirst() []string {
 	ordered := s.inOrder()
 	sound := count(ordered, func(source string) bool { return !s.states[source].isSuspect() })
@@ -161,8 +160,9 @@ func (s *sources) ask(now time.Time, source string, question Question) {
 	s.send(now, Ask{Source: source, Question: question})
 }
 
-// askUrgently is ask for when requests wait for the answer: if a quiet connection is slow, it also asks over a new one.
-// A firewall may have forgotten that connection, and the requests would time out before the question does.
+// askUrgently is like ask, for use while requests wait for the answer. If the connection has been unused and is slow to
+// answer, the question is also sent over a new one. A firewall may have dropped the old connection, and the requests
+// would time out before the question does.
 func (s *sources) askUrgently(now time.Time, source string, question Question) {
 	ask := Ask{Source: source, Question: question}
 	if !s.wasAskedWithin(now, source, idleAfter) {
@@ -235,8 +235,8 @@ func compareAddresses(a, b string) int {
 }
 
 const (
-	// idleConnections is how many sources an idle client keeps connected. That leaves one to spare, so that it can
-	// spend its few requests on questions.
+	// idleConnections is how many sentinels or cluster nodes an idle client keeps connected. With one to spare, it can
+	// lose a connection and still ask its next question without logging in first.
 	idleConnections = 2
 	// suspectPause is how long an idle client avoids a source that has failed or disagreed, so as not to waste its few
 	// requests.

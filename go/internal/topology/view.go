@@ -7,13 +7,13 @@ package topology
 
 import "time"
 
-// View is a client's knowledge of its primaries. It decides when to refresh that in a round of questions. Its rules
-// decide whom a round asks, and whom to believe.
+// View is a client's knowledge of its primaries. It decides when to refresh that in a round of questions to its
+// sources, the sentinels or cluster nodes. Its rules decide whom a round asks, and whom to believe.
 //
-// While the client holds, waits or sends requests, a round begins at a fixed interval, and soon after
-// each failure. An idle client begins no rounds. It sends one request in ten seconds, to learn of new
-// sources before the old ones are gone. It may sleep through a failover, after which the old primary
-// still takes writes, so its next requests wait for a round.
+// While the client holds a lock, waits for one or sends requests, a round begins at a fixed interval, and soon after
+// each failure. An idle client begins no rounds. It sends one request every ten seconds, to learn of new sources before
+// the old ones are gone. So it may miss a failover, after which the old primary still takes writes. Its next requests
+// therefore wait for a round.
 //
 // A View is not safe for concurrent use.
 type View struct {
@@ -25,7 +25,7 @@ type View struct {
 	lastRound time.Time
 	// wanted says why the next round should begin before its time.
 	wanted reason
-	// holdUntil is until when, at the latest, requests wait for a round to confirm the known primaries. It is zero if
+	// holdUntil is the latest time until which requests wait for a round to confirm the known primaries. It is zero if
 	// requests do not wait.
 	holdUntil time.Time
 	latest    *SlotMap
@@ -50,7 +50,7 @@ func newView(now time.Time, rules rules, listed []string) *View {
 	return &View{rules: rules, sources: newSources(listed), lastRequest: now, wanted: confirmation}
 }
 
-// Latest returns the primaries that the view follows, or nil until it has found any.
+// Latest returns the primaries that the view has adopted, or nil until it has found any.
 func (v *View) Latest() *SlotMap { return v.latest }
 
 // NoteRequest records that the client sends a request. It reports whether that has woken an idle view, which the driver
@@ -69,14 +69,14 @@ func (v *View) HoldsRequests() bool { return !v.holdUntil.IsZero() }
 
 // Refresh notes that a request has failed or was redirected.
 func (v *View) Refresh() {
-	// If requests already wait for a round, that round is recent enough.
+	// If requests are already waiting for a round, that round will be recent enough, so ask for no further one.
 	if !v.HoldsRequests() {
 		v.wanted = max(v.wanted, afterFailure)
 	}
 }
 
-// ExpectsNews reports whether a round is wanted or under way. Sentinels that confirm their primary
-// cause no report, so only this tells when a refresh is over.
+// ExpectsNews reports whether a refresh of the primaries is wanted or under way. When sentinels only confirm the known
+// primary, the view makes no report, so this is the only way to tell that the refresh is over.
 func (v *View) ExpectsNews() bool {
 	return v.wanted != noReason || v.rules.isInRound() || len(v.sources.awaited()) > 0
 }
@@ -92,8 +92,9 @@ func (v *View) Handle(now time.Time, source string, event Event) {
 		v.rules.handleFailure(source, event)
 	case Closed:
 		v.sources.recordClosed(source)
-		// All servers may be replaced within one interval, so the view looks for successors now. A source
-		// that hangs up after each answer must not keep it asking.
+		// A closed connection may mean that the servers are being replaced, and all could be gone by the next regular
+		// round. So start a round now, unless this source was just asked: a source that hangs up after each answer
+		// would cause endless rounds.
 		if !v.sources.wasAskedWithin(now, source, minInterval) {
 			v.wanted = max(v.wanted, routine)
 		}
@@ -170,7 +171,8 @@ func (v *View) hasSlept(now time.Time) bool {
 	if v.rules.isInRound() || v.lastRound.IsZero() {
 		return false
 	}
-	// A process that was stopped may get a request before its overdue timer fires.
+	// A long overdue round means that this process was frozen, and may have missed a failover. Check that here, since a
+	// request may come before the overdue timer fires.
 	return now.Sub(v.lastRound) > v.rules.interval()+idleAfter
 }
 
@@ -202,8 +204,8 @@ func (v *View) beginRoundIfDue(now time.Time, isInUse bool) {
 	v.rules.beginRound(now, why, v.sources)
 }
 
-// askWhileIdle sends an idle client's one request per interval, if that is due. Logging in counts as a request, so it
-// takes a turn of its own.
+// askWhileIdle sends an idle client's one request per interval, if that is due. Opening a connection uses up that
+// request, so the question follows in the next interval.
 func (v *View) askWhileIdle(now time.Time) {
 	if !v.isIdle() || now.Before(v.nextIdleTurn) {
 		return
@@ -224,8 +226,8 @@ func (v *View) askWhileIdle(now time.Time) {
 	v.hasJustConnected = toConnect != ""
 }
 
-// judge advances the rules, and returns the report for the client, if there is one. Requests that wait get the known
-// primaries if there is no new result: the primary may well work while its sentinels or peers do not.
+// judge advances the rules, and returns the report for the client, if there is one. If requests have waited and no new
+// primaries were found, it reports the known ones: a primary may well work while its sentinels or peers do not.
 func (v *View) judge(now time.Time) (Report, bool) {
 	if v.rules.isInRound() {
 		v.lastRound = now
@@ -239,8 +241,8 @@ func (v *View) judge(now time.Time) (Report, bool) {
 	switch {
 	case verdict.Found != nil:
 		v.latest = verdict.Found
-		// A slow answer may arrive after the client has become idle. End the idleness, so that the requests that the
-		// new primaries set off need not wait for a confirmation.
+		// A slow answer may arrive after the client has become idle. Leave the idle state, so that the requests caused
+		// by the change of primaries need not wait for another round.
 		v.nextIdleTurn = time.Time{}
 		v.lastRound = now
 		return verdict, true
@@ -256,8 +258,8 @@ const (
 	idleInterval = 10 * time.Second
 	// idleAfter is how long after its last request a client without a lease or a waiter becomes idle.
 	idleAfter = time.Second
-	// aftermath is how long after its last request an idle client follows a failover that it hears of. The new primary
-	// may lack the client's last releases, which the client keeps for as long in order to resend them.
+	// aftermath is how long after its last request an idle client still reacts to news of a failover. The new primary
+	// may lack the client's last releases, and the client keeps those for the same time in order to resend them.
 	aftermath = time.Minute
 	// minInterval is the least time between two rounds, however many requests fail.
 	minInterval = 100 * time.Millisecond

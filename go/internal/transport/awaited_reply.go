@@ -1,8 +1,9 @@
 package transport
 
-// Silence has two causes. At a slow server, the request waits in a backlog, and a second copy or a new
-// connection would only add to that. On a dead connection, it never arrives. A health check tells them apart: it is
-// one new connection, and a server that accepts it would have answered all earlier requests too.
+// An overdue reply has two possible causes. At a slow server, the request waits in a backlog, and a second copy or a
+// new connection would only add to that. On a dead connection, the request never arrives. A health check tells them
+// apart by opening one new connection. A server that answers there would have answered all earlier requests too, so the
+// old connection must be dead.
 
 import (
 	"context"
@@ -13,7 +14,8 @@ import (
 // awaitedReply tracks a reply that a primary owes, so that an overdue reply starts a health check.
 type awaitedReply struct {
 	node *node
-	// conn is the connection that awaits the reply. It is nil for the subscription, for which lane has no meaning.
+	// conn is the connection that awaits the reply. It is nil if the reply is to a subscription, and lane is then
+	// meaningless.
 	conn      *connection
 	lane      laneKind
 	isOpening bool
@@ -32,8 +34,8 @@ type awaitedReply struct {
 // isForRequests reports whether the reply is to written requests, and not to a login or a subscription.
 func (a *awaitedReply) isForRequests() bool { return a.conn != nil && !a.isOpening }
 
-// isForRenewals reports whether callers' renewals await the reply. Those have health checks of their own, so that no
-// lease waits for a check with a long time limit.
+// isForRenewals reports whether the reply is to renewals of leases. Those have separate health checks, so that a lease
+// never waits for another check with a long time limit.
 func (a *awaitedReply) isForRenewals() bool { return a.lane == renewals && !a.isCheck }
 
 // start registers the awaited reply with its node, which begins a health check if the reply takes longer than timeout.
@@ -66,8 +68,8 @@ func (a *awaitedReply) stop(err error) error {
 	return err
 }
 
-// tick marks the replies that are overdue, and starts health checks for them. A late tick shows that this process was
-// stopped or starved.
+// tick marks the replies that are overdue, and starts health checks for them. If it runs late, it also records that
+// this process was frozen or starved of CPU.
 func (n *node) tick() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -103,12 +105,14 @@ func (n *node) checkHealth(isForRenewals bool) {
 		err := fresh.open(ctx)
 		cancel()
 		if err != nil && time.Since(began) >= limit {
-			// The new connection may be stuck in the server's backlog too, so its timeout proves nothing.
+			// The new connection has timed out too, so the server may just be slow. Leave the old connections alone,
+			// and check again.
 			fresh.close()
 			continue
 		}
 		if n.abortOverdue(began, fresh) {
-			// The new connection may have reached another server.
+			// The new connection may have reached another server, so check that the subscription is still at the
+			// primary.
 			n.checkSubscription()
 		}
 	}
@@ -126,15 +130,15 @@ func (n *node) healthCheckLimit(isForRenewals bool) (time.Duration, bool) {
 	oldest := n.awaitedReplies[index]
 	limit := max(oldest.limit, 2*minSilence)
 	if !isForRenewals {
-		// The limit grows with the silence, since the health checks of hundreds of clients could fill a slow server's
-		// time by themselves.
+		// Lengthen the limit as the silence goes on, which makes the checks rarer. Otherwise the health checks of
+		// hundreds of clients could keep a slow server busy by themselves.
 		limit = max(oldest.limit, min(time.Since(oldest.began)/4, minProbePause))
 	}
 	return limit + openingTrips*n.rtt.min(), true
 }
 
-// abortOverdue ends the overdue waits that began before this time. It reports whether their requests can go on at once,
-// because fresh is open.
+// abortOverdue aborts the waits for overdue replies that began before the given time. It reports whether their requests
+// can be resent at once, since the health check's connection, fresh, is open.
 func (n *node) abortOverdue(before time.Time, fresh *connection) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -183,7 +187,8 @@ func (n *node) planTick(now time.Time) {
 	n.ticker.Reset(n.nextTick.Sub(now))
 }
 
-// resumed returns when this process last resumed after a pause. No delay before that counts against the server.
+// resumed returns when this process last resumed after being frozen or starved of CPU. Delays before that time are not
+// attributed to the server.
 func (n *node) resumed(now time.Time) time.Time {
 	if !n.nextTick.IsZero() && now.Sub(n.nextTick) >= minGrace {
 		return now
@@ -204,8 +209,9 @@ func (n *node) forget(a *awaitedReply) {
 	}
 }
 
-// isHeldBack reports whether a lane's next pipeline would only add to a backlog. Renewals and releases wait
-// for nothing but a connection that is on its way.
+// isHeldBack reports whether a lane must postpone its next pipeline, which would only add to a backlog. Attempts wait
+// while the reply to any request is overdue. Every lane also waits while its own new connection is overdue and no other
+// is idle.
 func (n *node) isHeldBack(kind laneKind) bool {
 	for _, a := range n.awaitedReplies {
 		if !a.isOverdue {
@@ -222,7 +228,8 @@ func (n *node) isHeldBack(kind laneKind) bool {
 }
 
 const (
-	// MaxBacklog is the longest wait for a reply, which applies at a server that answers no health check either.
+	// MaxBacklog is the longest wait for a reply. It ends the wait at a server that does not answer health checks
+	// either.
 	MaxBacklog = time.Minute
 	// openingTrips is how many round trips a new connection may need.
 	openingTrips = 4

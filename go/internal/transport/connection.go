@@ -39,8 +39,8 @@ func (l link) roundTrip(ctx context.Context, commands ...*redis.Cmd) error {
 	return l.server.RoundTrip(ctx, commands...)
 }
 
-// connection is a link to a primary, with all that the client knows about that server. So nothing
-// that it has learned outlasts a reconnection.
+// connection is a link to a primary, with all that the client has learnt about that server. That knowledge is kept here
+// so that it ends with the connection, since the next one may reach another server.
 type connection struct {
 	link
 	node       *node
@@ -104,8 +104,8 @@ func (c *connection) checkRole(hello *redis.Cmd) error {
 	return nil
 }
 
-// seemsDirect reports whether the connection seems to lead straight to a server. A proxy may resend a script by itself,
-// and WAIT would then follow no write.
+// seemsDirect reports whether the connection seems to lead straight to a server, without a proxy. A proxy may resend a
+// commit by itself. That copy writes nothing, so a WAIT after it would not cover the commit.
 func (c *connection) seemsDirect() bool {
 	t := c.node.transport
 	return t.IsCluster || c.greeting.IsStandalone && !t.AvoidsBatches
@@ -114,8 +114,8 @@ func (c *connection) seemsDirect() bool {
 // needsTexts reports whether the server has recently refused EVALSHA.
 func (c *connection) needsTexts() bool { return time.Now().Before(c.nextEvalsha) }
 
-// learnFrom takes the error of a script, which may be nil. If that refuses EVALSHA, the connection sends the scripts'
-// texts for a while.
+// learnFrom inspects the error of a script call, which may be nil. If the server has refused EVALSHA, the connection
+// uses EVAL for a while.
 func (c *connection) learnFrom(err error) {
 	if wire.LacksEvalsha(err) {
 		c.nextEvalsha = time.Now().Add(RefusedPause)

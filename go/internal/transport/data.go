@@ -14,23 +14,24 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-// SendData runs a guarded call at the primary of its lock, and resends it until ctx ends. Nothing was written after
-// [Refused]. mayResend reports whether the receipt of the first copy still protects another.
-// The value of a commit may be [Replicated].
+// SendData runs a guarded call at the primary of its lock, and resends it after transient errors until ctx ends. If the
+// outcome is [Refused], nothing was written. mayResend reports whether the first copy's receipt would still keep
+// another copy from running twice. For a commit, the returned value may be a [Replicated].
 func (t *Transport) SendData(ctx context.Context, call *wire.GuardedCall, mayResend func() bool) (any, error) {
 	attempt := dataAttempt{call: call, silenceTimeout: firstDataTimeout, mayResend: mayResend}
 	mayHaveWritten := false
 	clientLimitEnd := time.Now().Add(clientLimitTimeout)
 	for pause := time.Duration(0); ; pause = min(2*pause+minResendPause, maxResendPause) {
-		// A copy that finds its receipt writes nothing, so its WAIT would succeed without any replica.
+		// Send WAIT with a commit only if no earlier copy may have written. A copy that finds the receipt writes
+		// nothing, so its WAIT would succeed without any replica.
 		attempt.wantsWait = t.Replicas > 0 && call.IsCommit() && !mayHaveWritten
 		value, err := t.tryData(ctx, attempt)
 		if err == nil || err == redis.Nil {
 			return value, err
 		}
 		mayHaveWritten = mayHaveWritten || call.IsCommit() && !hasRunNothing(err)
-		// Give up at a server that stays full. Other clients may have a connection, and be waiting for this caller's
-		// lock.
+		// Give up if the server stays at its maxclients. Its connections may belong to clients that are waiting for
+		// this caller's lock.
 		if connect.IsClientLimit(err) && !mayHaveWritten && time.Now().After(clientLimitEnd) {
 			return nil, dataFailure(ctx, err, mayHaveWritten)
 		}
@@ -73,12 +74,12 @@ func (a dataAttempt) next(err error) dataAttempt {
 	return a
 }
 
-// mayPassLater reports whether the error is transient, so that the call is worth resending. It is false for what needs
-// an operator, such as a server that is out of memory, since the caller holds a lock.
+// mayPassLater reports whether the error is transient, so that the call is worth resending. It is false if an operator
+// must act, as when the server is out of memory, since the caller would hold its lock throughout the retries.
 func (a dataAttempt) mayPassLater(err error) bool {
 	switch {
 	case errors.As(err, new(wire.MissingGrant)):
-		// An old connection may lead to a former primary.
+		// An old connection may lead to a former primary, so retry unless this try has already used a new one.
 		return !a.needsNewConnection
 	case errors.As(err, new(wire.Rejection)), errors.As(err, new(wire.Migrating)):
 		return false
@@ -97,7 +98,8 @@ func (t *Transport) tryData(ctx context.Context, attempt dataAttempt) (any, erro
 	}
 	value, err := primary.sendData(ctx, attempt)
 	if replicated, isReplicated := value.(Replicated); isReplicated && t.directory.primaryOf(lock) != primary {
-		// The replicas of a former primary say nothing about its successor.
+		// The primary has changed during the call, and the new one may lack the commit. So return the reply as not yet
+		// replicated.
 		return replicated.Reply, err
 	}
 	return value, err
@@ -128,7 +130,8 @@ func dataFailure(ctx context.Context, err error, mayHaveWritten bool) error {
 	if mayHaveWritten {
 		outcome = Unknown
 		if hasRunNothing(err) {
-			// Without %w, since the refusal of this copy says nothing about the earlier one.
+			// Do not wrap err. This copy has written nothing, but an earlier one may have, so callers must not see a
+			// refusal.
 			err = fmt.Errorf("there was no answer, and the retry has failed: %v", err)
 		}
 	}

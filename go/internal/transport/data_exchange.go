@@ -13,11 +13,11 @@ import (
 type dataExchange struct {
 	*dataConnection
 	sendsWait bool
-	// isReplicated says that the replicas have confirmed the latest script. An earlier WAIT does not count, since the
-	// WAIT behind a NOSCRIPT follows no write.
+	// isReplicated says that the WAIT sent with the latest script succeeded. Each send resets it: after NOSCRIPT
+	// nothing was written, so that WAIT proves nothing.
 	isReplicated bool
-	// hasWaitFailed says that WAIT has returned an error. The connection is then dropped, since a demoted server hangs
-	// up after its UNBLOCKED.
+	// hasWaitFailed says that WAIT has returned an error. The connection is then dropped, since a demoted primary ends
+	// a WAIT with the error UNBLOCKED, and hangs up.
 	hasWaitFailed bool
 }
 
@@ -63,6 +63,6 @@ func (e *dataExchange) send(ctx context.Context, script *redis.Cmd) error {
 	return err
 }
 
-// commitWait is the timeout of the WAIT that follows a commit. It is far below firstDataTimeout, and as in the other
-// clients. Slower replicas confirm through the receipt.
+// commitWait is the timeout of the WAIT that follows a commit. It is far below firstDataTimeout, and the same as in the
+// other clients. If the replicas need longer, a separate step confirms the commit by its receipt.
 const commitWait = 100 * time.Millisecond

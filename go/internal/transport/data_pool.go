@@ -14,8 +14,8 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-// dataPool has a node's connections for guarded calls during one generation. Their delays and failures do not affect
-// the connections for lock requests.
+// dataPool has a node's connections for guarded calls. It is dropped when the node's generation ends, after a
+// connection for lock requests has failed. Delays and failures in this pool do not affect those connections.
 type dataPool struct {
 	// ctx ends with the generation, and closes all connections.
 	ctx   context.Context
@@ -60,8 +60,8 @@ func (n *node) sendData(ctx context.Context, attempt dataAttempt) (any, error) {
 		return nil, &Failure{Outcome: NotSent, Cause: err}
 	}
 	defer n.giveBackData(pool, conn)
-	// Skip WAIT once over half of the pool is in use. At a stalled replica, it must not occupy the connections that
-	// reads need.
+	// Skip WAIT once over half of the pool is in use. If a replica stalls, waiting commits would otherwise occupy the
+	// connections that reads need.
 	if len(pool.inUse) > cap(pool.inUse)/2 {
 		attempt.wantsWait = false
 	}
@@ -94,14 +94,15 @@ func (n *node) takeForData(ctx context.Context, pool *dataPool, needsNew bool) (
 		if !needsNew {
 			return conn, nil
 		}
-		// Close an idle connection for the new one, to keep the pool within its size.
+		// The caller needs a new connection, so close this idle one to keep the pool within its size.
 		conn.close()
 	}
 	link := n.transport.newLink(pool.ctx, n.transport.Connector, n.address)
 	conn := &dataConnection{connection: &connection{link: link, node: n}}
 	conn.meter.Limit = wire.MaxDataSize
 	link.server.SetMeter(&conn.meter)
-	// The login outlasts its caller, or callers with short deadlines would never get a connection.
+	// Log in from a separate goroutine, which goes on if the caller leaves, and then puts the connection into the pool.
+	// Otherwise callers with short deadlines might never get a connection.
 	opened := make(chan error)
 	hasStarted := n.transport.tasks.Start(func() {
 		select {
@@ -133,7 +134,7 @@ func (c *dataConnection) openIn(ctx context.Context, pool *dataPool) error {
 	defer context.AfterFunc(pool.ctx, cancel)()
 	err := c.open(ctx)
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
-		// Without %w, since the caller must not take the end of this context for that of its own.
+		// Do not wrap err, or the caller would think that its own context had ended.
 		return fmt.Errorf("cannot connect: %v", err)
 	}
 	return err
@@ -152,7 +153,7 @@ func (n *node) popIdle(pool *dataPool) *dataConnection {
 }
 
 func (c *dataConnection) run(ctx context.Context, attempt dataAttempt) (any, error) {
-	// Check again, since the wait for this connection may have taken long.
+	// Check again whether a resend is still safe, since the wait for this connection may have taken long.
 	if attempt.isResend && !attempt.mayResend() {
 		return nil, &Failure{Outcome: NotSent, Cause: errors.New("it is too late for a retry")}
 	}

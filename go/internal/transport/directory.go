@@ -10,9 +10,9 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-// directory passes each request to the primary of its key. The failover and cluster clients of go-redis believe the
-// first server that answers, so the directory asks the sentinels or the nodes itself. Its [topology.View] decides whom
-// to ask and to believe, and a [driver] does the I/O.
+// directory passes each request to the primary of its key. It asks the sentinels or cluster nodes itself, since the
+// failover and cluster clients of go-redis believe the first server that answers. Its [topology.View] decides whom to
+// ask and to believe, and a [driver] does the I/O.
 type directory struct {
 	transport *Transport
 	// only is the node of a client with one fixed address, which needs no view. It is nil with sentinels or a cluster.
@@ -33,8 +33,8 @@ type directory struct {
 // parkedRequest is a request that waits until the sentinels or cluster nodes have said where its primary is.
 type parkedRequest struct {
 	*request
-	// until is when the request goes to the last known primary anyway. Silent sentinels or nodes must not cost a lease
-	// at a primary that works.
+	// until is when the request stops waiting, and goes to the last known primary anyway. Otherwise silent sentinels or
+	// nodes could make a lease expire although its primary works.
 	until time.Time
 }
 
@@ -82,7 +82,7 @@ func (d *directory) routeByView(r *request, isInDoubt bool) {
 	}
 	timeout := r.limit / 2
 	if isInDoubt {
-		// The request's first copy has used up some of its time.
+		// This is a resend, so wait less: the first copy has used up some of the time limit.
 		timeout = r.limit / 4
 	}
 	d.parked = append(d.parked, parkedRequest{request: r, until: now.Add(timeout)})
@@ -110,7 +110,7 @@ func (d *directory) redirect(r *request, address string) {
 	d.nodeAt(address).enqueue(r)
 }
 
-// refresh has the sentinels or cluster nodes asked for the primaries soon, as after a failed request.
+// refresh makes the driver ask the sentinels or cluster nodes for the primaries soon, as after a failed request.
 func (d *directory) refresh() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -138,8 +138,8 @@ func (d *directory) follow(found *topology.SlotMap) {
 	d.transport.OnNewPrimary()
 }
 
-// unpark passes the parked requests that need wait no longer to their primaries. It returns those for which no primary
-// is known. It needs d.mu.
+// unpark goes through the requests that wait for their primary to be found, and sends on those whose wait is over. If
+// one of those still has no known primary, it returns that request instead. It needs d.mu.
 func (d *directory) unpark(now time.Time, hasReport bool) (withoutPrimary []*request) {
 	isConfirmed := !d.view.HoldsRequests() && !d.view.ExpectsNews()
 	var stillParked []parkedRequest
@@ -171,7 +171,8 @@ func (d *directory) nextDeadline() time.Time {
 	return next
 }
 
-// failParked fails all parked requests when the transport closes.
+// failParked fails all requests that are still waiting for their primary to be found. It is called when the transport
+// closes.
 func (d *directory) failParked() {
 	d.mu.Lock()
 	parked := d.parked

@@ -7,7 +7,8 @@ import (
 	"example.com/tenure/internal/topology"
 )
 
-// driver runs a directory's view: it carries out the actions, and feeds it the events and the time.
+// driver does the I/O for a directory's [topology.View]. It carries out the view's actions, and passes it the resulting
+// events and the time.
 type driver struct {
 	*directory
 	// sources has, by address, the sentinels or cluster nodes with a connection or an open question. Only the driver's
@@ -46,7 +47,7 @@ func (d *driver) run() {
 }
 
 func (d *driver) handle(e sourceEvent) {
-	// The view may have closed this source, and have asked its address anew.
+	// Ignore an event from a source that was dropped. The view may since have opened a new one at the same address.
 	if d.sources[e.from.address] != e.from {
 		return
 	}
@@ -104,7 +105,7 @@ func (d *driver) ask(ask topology.Ask) {
 		d.sources[ask.Source] = s
 	}
 	s.isAsked = true
-	// There is room, since the view asks a source one question at a time.
+	// This never drops the question: the view asks a source one question at a time, so the channel has room.
 	offer(s.questions, ask)
 }
 

@@ -10,7 +10,8 @@ const (
 	Answered Outcome = iota
 	// NotSent says that the request has never left this process. The server may have refused the login.
 	NotSent
-	// Refused says that the server has replied to every copy, so that none can arrive later.
+	// Refused says that the request has failed, and that the server has replied to every copy that was sent, so none
+	// can arrive later. From [Transport.SendData], it says only that nothing was written.
 	Refused
 	// Unknown says that a copy may have run, or may still arrive.
 	Unknown

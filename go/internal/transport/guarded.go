@@ -11,7 +11,8 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-// Scripter is a connection for data, or the user's own client, which may send a script more than once.
+// Scripter runs the script of a guarded call. It is one of tenure's connections for data, or the user's own go-redis
+// client, which may send a script more than once.
 type Scripter interface {
 	Eval(ctx context.Context, text string, keys []string, args ...any) *redis.Cmd
 	EvalSha(ctx context.Context, hash string, keys []string, args ...any) *redis.Cmd
@@ -42,8 +43,9 @@ func SendGuarded(ctx context.Context, rdb Scripter, call *wire.GuardedCall) (any
 	return nil, wire.ReadGuardedError(wire.WithoutArguments(err))
 }
 
-// Confirmer checks that the replicas have a commit, by touching its receipt at the server that was the primary before
-// the commit. A receipt can migrate without its data, so the answer of another server would prove nothing.
+// Confirmer checks that the replicas have a commit. It writes to the commit's receipt, with a WAIT, at the server that
+// was the primary before the commit. No other server will do, since in a cluster a receipt can migrate there without
+// its data.
 type Confirmer struct {
 	primary *node
 	receipt wire.TouchReceipt
@@ -61,7 +63,8 @@ func (t *Transport) ConfirmerOf(receipt wire.TouchReceipt) (Confirmer, bool) {
 	return Confirmer{primary, receipt}, primary != nil
 }
 
-// Confirm reports whether the primary from before the commit has the receipt, and so do its replicas.
+// Confirm reports whether the commit's receipt is both at the server that was the primary before the commit, and at its
+// replicas.
 func (c Confirmer) Confirm(ctx context.Context) (bool, error) {
 	r := newRequest(c.receipt, MaxLimit)
 	r.node = c.primary
@@ -69,8 +72,9 @@ func (c Confirmer) Confirm(ctx context.Context) (bool, error) {
 	return result.Kind == wire.Renewed, err
 }
 
-// gate is a command argument that notes when go-redis writes it. Unlike a [tracer], it can also prevent the write,
-// since a client that writes in the background may still have the command after an error.
+// gate is a command argument that notes when go-redis writes it to a connection. Unlike a [tracer], it can also prevent
+// that write. This matters for a client that writes in the background, and so may send a command after it has returned
+// an error.
 type gate struct {
 	text  string
 	state atomic.Int32

@@ -48,8 +48,8 @@ func (n *node) closeLanesUnusedFor(span time.Duration) {
 }
 
 const (
-	// maxIdle is how long a spare connection is kept unused, as in the Rust client. Load balancers drop a connection in
-	// silence after four minutes or more.
+	// maxIdle is how long a spare connection is kept unused, as in the Rust client. It is below the four minutes or
+	// more after which load balancers silently drop a connection.
 	maxIdle           = 3 * time.Minute
 	idleCheckInterval = 10 * time.Second
 )

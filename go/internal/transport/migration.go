@@ -13,7 +13,8 @@ func (n *node) awaitMigration(r *request, refusal error) {
 	if wire.IsInterrupted(refusal) {
 		r.mu.Lock()
 		if !r.isSettled {
-			// A part of the script has run, as it may have for a copy without an answer.
+			// A part of the script has run. Set wasResent, so that it is treated like an unanswered copy, which may
+			// also have written.
 			r.wasResent = true
 		}
 		r.mu.Unlock()
@@ -21,7 +22,8 @@ func (n *node) awaitMigration(r *request, refusal error) {
 	r.redirections = 0
 	r.isAsking = false
 	if renewal, ok := r.body.(wire.Renew); ok && renewal.WithFence && !renewal.IsShare {
-		// Renew at once without the fence key. The lock's own key is always at one server, so the lease need not wait.
+		// During a migration, the lock's key and its fence key may be on different servers. A script with only the
+		// lock's key can always run, so renew at once without the fence key.
 		renewal.WithFence = false
 		r.body = renewal
 		n.transport.directory.route(r, false)

@@ -2,8 +2,8 @@ package transport
 
 import "time"
 
-// Oversleep extends a time limit whose timer fires late. The process was then stopped or starved, so a reply may lie
-// unread, and the server is not to blame.
+// Oversleep extends a time limit whose timer fires late. A late timer means that this process was frozen or starved of
+// CPU, so the server's reply may have arrived and still be unread.
 type Oversleep struct{ graces int }
 
 // Grace returns how much longer to wait after a timer that was due at this time, or zero.

@@ -40,7 +40,8 @@ type pipeline struct {
 	isCheck bool
 	// silenceTimeout is how long a reply may take before a health check begins.
 	silenceTimeout time.Duration
-	// omitsWait says that the calls travel without a WAIT, so none of their grants counts yet.
+	// omitsWait says that the calls are sent without a WAIT, so any grant among them must still be confirmed by the
+	// replicas.
 	omitsWait bool
 }
 
@@ -63,8 +64,9 @@ func (c *connection) send(requests []*request) []*call {
 			c.node.noteClientLimit()
 		}
 	} else if p.lane != renewals {
-		// The connection may have died silently, so keep time for a new one unless the server is far.
-		// A renewal is tried again anyway, and a late answer may save its lease.
+		// An open connection may have died silently. So start a health check early enough to resend on a new one,
+		// unless the server is too far away for that. Renewals keep their full time limit: they are retried anyway, and
+		// a late answer may save the lease.
 		p.silenceTimeout = min(p.shortest, max(p.longest/2, minSilence+2*c.openingTime+p.replicaLimit()))
 	}
 	if err == nil && len(requests) > 1 {
@@ -84,15 +86,16 @@ func (c *connection) send(requests []*request) []*call {
 	if err == nil {
 		p.evalConfirmed(ctx, calls)
 		for _, call := range calls {
-			// A plain command always counts as written, since it has no request number whose tracer could tell.
+			// go-redis marks call.number when it writes it. A plain command has no such argument, so assume that it was
+			// written.
 			call.request.complete(call.number.wasWritten || call.script == nil, call.err)
 			if call.err == nil && call.proves {
 				c.proven[call.script] = true
 			}
 		}
 	}
-	// Only the failure of an open connection discredits the others. A server that admits no further connection may
-	// still serve the open ones.
+	// Drop the node's other connections only if this one failed after it had opened. A server that admits no further
+	// connection may still serve the open ones.
 	if c.isOpen && slices.ContainsFunc(calls, func(call *call) bool { return c.node.isStale(call.err) }) {
 		c.node.distrust(c)
 	}
@@ -138,8 +141,9 @@ func (c *connection) newCall(r *request) *call {
 	return &call{request: r, script: script, proves: script != nil && script.CanProve && !c.proven[script]}
 }
 
-// eval runs the calls in up to three round trips. It sends EVALSHA first, then the text of each missing script once,
-// and at last only texts: behind a proxy, a text reaches only one of the servers.
+// eval runs the calls in up to three round trips. The first uses EVALSHA. The second retries the calls whose script was
+// missing, and sends each script's text once. The third sends the text with every remaining call, since behind a proxy
+// a text reaches only one of the servers.
 func (p pipeline) eval(ctx context.Context, calls []*call) {
 	for round := 0; round < 3 && len(calls) > 0; round++ {
 		onlyTexts := round == 2 || p.needsTexts()
@@ -176,13 +180,13 @@ func (p pipeline) exchange(ctx context.Context, calls []*call) {
 	var wait, hello *redis.Cmd
 	replicas := p.node.transport.Replicas
 	if p.replicaLimit() > 0 && !p.omitsWait {
-		// WAIT covers the earlier writes of its own connection.
+		// Append WAIT to this pipeline, since it covers only the earlier writes of its own connection.
 		wait = redis.NewCmd(ctx, "wait", replicas, p.replicaLimit().Milliseconds())
 		commands = append(commands, wait)
 	}
 	if p.lane == renewals && p.greeting.HasMode {
-		// A demoted primary keeps its connections. HELLO comes last, since a script may have waited
-		// for the write pause of that very failover.
+		// Check the server's role with each pipeline of renewals, since a demoted primary keeps its connections open.
+		// HELLO comes last: a script may be held up by a failover's write pause, and run after the demotion.
 		hello = redis.NewCmd(ctx, "hello", "2")
 		commands = append(commands, hello)
 	}
@@ -236,6 +240,6 @@ func (c *call) read() error {
 	return err
 }
 
-// minSilence is the silence beyond the usual round trips after which a connection may be dead. A healthy server on a
-// busy machine adds less.
+// minSilence is how much longer than the usual round trips a reply may take before the connection is suspected to be
+// dead. A healthy server on a busy machine adds less delay.
 const minSilence = 250 * time.Millisecond

@@ -17,7 +17,7 @@ import (
 func (s *source) askOver(ctx context.Context, c *sourceConnection, question topology.Question) (topology.Event, error) {
 	switch question {
 	case topology.AskHello:
-		// go-redis connects only for a command.
+		// Send HELLO only to make go-redis connect, which it does not do without a command.
 		return topology.Hello{}, c.roundTrip(ctx, redis.NewCmd(ctx, "hello", "2"))
 	case topology.AskSlots:
 		return askForSlots(ctx, c.link, s.address)
@@ -67,7 +67,8 @@ func askForStanding(ctx context.Context, l link) (topology.Standing, error) {
 
 func (s *source) askForPrimary(ctx context.Context, c *sourceConnection, withPeers bool) (topology.Event, error) {
 	t := s.transport
-	// Ask for the epoch first, so that it is never newer than the address.
+	// Ask for the epoch (SENTINEL MASTER) before the address. If a failover falls between the two, the old address then
+	// cannot be paired with the new epoch.
 	master := s.sentinelCommand(ctx, "master")
 	address := s.sentinelCommand(ctx, "get-master-addr-by-name")
 	others := s.sentinelCommand(ctx, "sentinels")
@@ -100,7 +101,8 @@ func (s *source) askForPrimary(ctx context.Context, c *sourceConnection, withPee
 		reply.Peers = &peers
 	}
 	if primary.Health == wire.Down {
-		// A failover is due, so an unreachable primary is no sign of a wrong address.
+		// The sentinel knows the primary and reports it down, so a failover is due. Mark the deployment as reached, so
+		// that callers do not take the outage for a wrong address.
 		t.isReached.Store(true)
 	}
 	if !c.hasNamedPrimary {
@@ -114,8 +116,9 @@ func (s *source) sentinelCommand(ctx context.Context, name string) *redis.Cmd {
 	return redis.NewCmd(ctx, "sentinel", name, s.transport.MasterName)
 }
 
-// readPeers decodes the reply to SENTINEL SENTINELS, and fails after a transient error. Without its peers, a sentinel
-// cannot be told from one of another group. Only the user may waive that check, by withholding the permission.
+// readPeers decodes the reply to SENTINEL SENTINELS. It fails after a transient error, since without its peers a
+// sentinel cannot be told from one of another deployment. After a permanent refusal, such as a missing permission, it
+// sets AreHidden, which waives that check.
 func readPeers(command *redis.Cmd) (topology.Peers, error) {
 	return topology.Peers{Listed: wire.ReadSentinels(command.Val()), AreHidden: command.Err() != nil}, optionalErr(command)
 }

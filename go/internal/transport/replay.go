@@ -6,8 +6,8 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-// pastRelease is an answered release that a failover may lose. Its key would then block the lock for a TTL, and its
-// queue entry for one grant.
+// pastRelease is a release that the primary has answered, kept for resending in case a failover loses it. Otherwise the
+// lock's key would block the lock for a TTL, or its queue entry for one grant.
 type pastRelease struct {
 	body wire.Request
 	at   time.Time
@@ -28,8 +28,8 @@ func (n *node) rememberRelease(r *request) {
 	}
 }
 
-// replayReleases sends the recent releases of a former primary to its successor. No lock token is used after its
-// release, so this takes a lock from nobody.
+// replayReleases sends the recent releases of a former primary to its successor. That cannot free anybody else's lock,
+// since a lock token is never used again after its release.
 func (n *node) replayReleases() {
 	n.mu.Lock()
 	released := n.released

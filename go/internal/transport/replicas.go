@@ -14,10 +14,12 @@ import (
 
 // evalConfirmed runs the calls, and has the replicas confirm each grant, renewal and touch of a receipt.
 //
-// Attempts that only join or poll the queue travel without a WAIT: Valkey's replicas lack TCP_NODELAY, so a needless
-// WAIT can delay the holder's by 40 ms. If such an attempt is granted after all, it is sent again with its WAIT, and
-// only the second reply counts. A WAIT by itself compares only offsets, so it would also succeed after a failover and
-// back that has lost the grant.
+// Attempts that expect only to join or poll the queue are sent without a WAIT. Valkey's replicas lack TCP_NODELAY, so a
+// needless WAIT can delay the holder's own WAIT by 40 ms.
+//
+// If such an attempt is granted after all, it is sent again with a WAIT, and only the second reply is used. Sending
+// just a WAIT would not do: it compares only replication offsets, so it would also succeed if a failover and a failback
+// had lost the grant.
 func (p pipeline) evalConfirmed(ctx context.Context, calls []*call) {
 	if p.replicaLimit() == 0 || slices.ContainsFunc(calls, (*call).expectsWrite) {
 		p.evalInBatches(ctx, calls)
@@ -26,7 +28,8 @@ func (p pipeline) evalConfirmed(ctx context.Context, calls []*call) {
 	withoutWait := p
 	withoutWait.omitsWait = true
 	withoutWait.evalInBatches(ctx, calls)
-	// Nobody receives the grant of a request that is over, and a second copy could arrive after its undo.
+	// Resend the granted attempts with a WAIT, except those that have timed out or were cancelled. Nobody would receive
+	// their grant, and the second copy could arrive after the undo.
 	granted := slices.DeleteFunc(needingReplicas(calls), func(c *call) bool { return c.request.isOver() })
 	p.eval(ctx, granted)
 }
@@ -45,7 +48,7 @@ func (c *call) expectsWrite() bool {
 }
 
 // needingReplicas returns the calls, including members of batches, whose answer the replicas must confirm: grants,
-// renewals and touches of receipts. A loss needs no replica.
+// renewals and touches of receipts. An answer that the lock is lost needs no confirmation.
 func needingReplicas(calls []*call) []*call {
 	var found []*call
 	for _, call := range calls {

@@ -43,8 +43,8 @@ type request struct {
 	deadline  time.Time
 	oversleep Oversleep
 	isSettled bool
-	// hasLeftLane says that a pipeline has taken the request, which restarts its time limit. Further copies share that
-	// time.
+	// hasLeftLane says that a pipeline has taken the request from its lane's queue. The time limit restarts at that
+	// point, but not for a resend.
 	hasLeftLane bool
 	// isDue says that a copy is under way, so that an answer is due.
 	isDue bool
@@ -145,7 +145,8 @@ func (r *request) settleIfExpired() bool {
 	if r.isSettled {
 		return false
 	}
-	// The first write has moved the deadline without resetting the timer, which is cheaper since few requests get here.
+	// If the deadline has moved, wait for the rest. The first write moves it without resetting the timer, which is
+	// cheaper because few requests ever get here.
 	if left := time.Until(r.deadline); left > 0 {
 		r.timer.Reset(left)
 		return false
@@ -241,7 +242,7 @@ func (r *request) settle() bool {
 func (r *request) failure(err error) *Failure {
 	err = wire.Explained(wire.WithoutArguments(err))
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) || errors.Is(err, os.ErrDeadlineExceeded) {
-		// Callers must not take the end of the request's context for that of their own.
+		// Replace the error, or callers would think that their own context had ended.
 		err = fmt.Errorf("no answer within %v", r.limit)
 	}
 	switch {
@@ -250,7 +251,8 @@ func (r *request) failure(err error) *Failure {
 	case !wire.IsRefusal(err):
 		return &Failure{Outcome: Unknown, Cause: err}
 	case r.wasResent:
-		// This error must not pass for a refusal, since the first copy may still arrive.
+		// The last copy was refused, but an earlier one got no answer and may still arrive. So report an unknown
+		// outcome, and do not wrap the refusal.
 		return &Failure{Outcome: Unknown, Cause: fmt.Errorf("no answer, and then: %v", err)}
 	default:
 		return &Failure{Outcome: Refused, Cause: err}

@@ -12,7 +12,7 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-// source talks to one sentinel or node. It has a goroutine of its own, so its silence delays no other.
+// source talks to one sentinel or cluster node. Each has its own goroutine, so a silent server delays no other.
 type source struct {
 	transport *Transport
 	address   string
@@ -147,8 +147,9 @@ func (s *source) connector() *connect.Connector {
 	return s.transport.Connector
 }
 
-// awaitSwitches listens for a sentinel's failover announcements. If the sentinel refuses, the regular questions find a
-// new primary. If the subscription ends, so does the connection, and the next one subscribes again.
+// awaitSwitches listens for a sentinel's failover announcements. If the sentinel refuses the subscription, the client
+// learns of a failover by its regular polling. If the subscription ends, it closes the connection, so that the next one
+// subscribes again.
 func (s *source) awaitSwitches(c *sourceConnection) {
 	ctx, cancel := context.WithCancel(c.ctx)
 	defer cancel()

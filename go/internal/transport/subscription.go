@@ -16,8 +16,8 @@ import (
 // subscription is the state of the waiters' channel at one primary.
 type subscription struct {
 	isListening atomic.Bool
-	// end cancels the subscription. It is nil unless the server has confirmed the subscription, so that messages
-	// arrive.
+	// end cancels the subscription. It is set only while the server has confirmed the subscription, so a non-nil value
+	// also means that messages can arrive.
 	end atomic.Pointer[context.CancelCauseFunc]
 	// hasFailed says that the last try to subscribe was refused, or the last two got no answer.
 	hasFailed atomic.Bool
@@ -35,8 +35,8 @@ type subscription struct {
 // Subscriber gets what arrives on [Config.Channel]. Its methods must not block.
 type Subscriber interface {
 	Deliver(wire.Message)
-	// SubscriptionChanged says that a subscription has begun or ended, so messages may have been missed, or
-	// that subscribing has begun to fail.
+	// SubscriptionChanged is called when a subscription begins or ends, so that messages may have been missed. It is
+	// also called when tries to subscribe begin to fail.
 	SubscriptionChanged()
 	// IsWaiting reports whether any caller waits for a message, so that the subscriptions are worth checking.
 	IsWaiting() bool
@@ -56,8 +56,9 @@ func (t *Transport) ListenFor(key string) bool {
 	return primary.subscription.end.Load() != nil
 }
 
-// MayQueue reports whether a waiter should join the queue of this key. The scripts skip a waiter whose channel has no
-// subscriber, so it waits for [Transport.ListenFor] to succeed. If subscribing fails, it joins anyway, and polls.
+// MayQueue reports whether a waiter should join the queue of this key now. The scripts skip a waiter whose channel has
+// no subscriber, so this is false until [Transport.ListenFor] has succeeded. It is also true if subscribing has failed;
+// the waiter then joins and polls.
 func (t *Transport) MayQueue(key string) bool {
 	primary := t.directory.primaryOf(key)
 	return primary != nil && (primary.subscription.end.Load() != nil || primary.subscription.hasFailed.Load())
@@ -76,8 +77,8 @@ func (n *node) listen() {
 	if wasSubscribed || s.pause == 0 {
 		n.transport.Logger.Debug("tenure: waiters poll until they are subscribed again", "error", err)
 	}
-	// A pause of this process looks like silence too. Waiters that joined now would be skipped, and
-	// overtake each other, so silence counts only the second time.
+	// Treat an unanswered subscription as failed only the second time in a row, since this process may just have been
+	// frozen. After a failure, waiters join the queue unsubscribed, so the scripts skip them and they lose their order.
 	isSilent := !wasSubscribed && errors.Is(err, errSilent)
 	hasFailed := !wasSubscribed && (!isSilent || s.wasSilent)
 	s.wasSilent = isSilent
@@ -119,7 +120,8 @@ func (n *node) receive(ctx context.Context, end context.CancelCauseFunc) error {
 			due = nil
 		}
 		err = nil
-		// Messages are no reason to skip the check, since a replica passes on those of its primary.
+		// Check the subscription at each interval, even if messages arrive. They do not show that this server is still
+		// the primary, since a replica passes on its primary's messages.
 		if due != nil || time.Now().Before(nextCheck) {
 			continue
 		}
@@ -155,8 +157,9 @@ func stopAwaiting(a *awaitedReply) {
 	}
 }
 
-// checkSubscription ends a subscription that the scripts cannot see, as after a failover behind one address. It asks in
-// the lane of renewals, whose pipelines also check the server's role.
+// checkSubscription asks the primary whether our channel has a subscriber, and ends the subscription if not. That
+// happens when a failover behind one address leaves the subscription at the old server. The request uses the lane of
+// renewals, whose pipelines also check the server's role.
 func (n *node) checkSubscription() {
 	end := n.subscription.end.Load()
 	if end == nil {
@@ -173,7 +176,8 @@ func (n *node) checkSubscription() {
 
 // subscribe subscribes to a channel over a new connection, which lasts until the context ends.
 func (t *Transport) subscribe(ctx context.Context, connector *connect.Connector, address, channel string) (*redis.PubSub, error) {
-	// go-redis logs an error unless the subscription is closed before its client.
+	// Keep the link from closing by itself when ctx ends. It is closed below, after the subscription, since go-redis
+	// logs an error for the other order.
 	link := t.newLink(context.WithoutCancel(ctx), connector, address)
 	messages := link.server.Subscribe(ctx)
 	// The subscription cannot be closed while it connects, so close its socket if ctx ends meanwhile.

@@ -31,7 +31,7 @@ type Config struct {
 	Subscriber Subscriber
 	// OnNewPrimary is called when some keys have got another primary. It must not block, or call the transport.
 	OnNewPrimary func()
-	// IsInUse reports whether the client holds a lease or waits for one, and so must follow a failover.
+	// IsInUse reports whether the client holds a lease or waits for one, and so must keep checking for a failover.
 	IsInUse func() bool
 	// IsVoter is set for a server of a quorum, whose results have its run ID.
 	IsVoter bool
@@ -71,7 +71,7 @@ type Session interface {
 // for each lock token.
 func (t *Transport) NewSession(time.Duration) Session { return t }
 
-// Answers counts the requests that were answered, so it shows whether the servers make progress.
+// Answers returns how many requests were answered, which shows whether the servers make progress.
 func (t *Transport) Answers() uint64 { return t.answers.Load() }
 
 // WasReached reports whether a server has ever shown that the address is right.
@@ -133,6 +133,7 @@ const (
 	// The pause before a failed release is repeated doubles from MinReleasePause to MaxReleasePause.
 	MinReleasePause = 20 * time.Millisecond
 	MaxReleasePause = time.Second
-	// LatestArrival is the longest that a command may sit in a dead connection or a stopped server.
+	// LatestArrival is the longest that a command may be delayed in a dead connection or a frozen server, and still
+	// run.
 	LatestArrival = time.Minute
 )

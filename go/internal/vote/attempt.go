@@ -24,8 +24,9 @@ const (
 	Unknown
 )
 
-// Attempt counts one round of votes. It succeeds once a majority has had exactly the same fencing token while the
-// attempt held the key there. crates/core/src/attempt/mod.rs explains why that orders the holders.
+// Attempt tallies one round of votes. It succeeds once a majority of the servers has had exactly the same fencing token
+// while the attempt held the key there. crates/core/src/attempt/mod.rs explains why that gives each holder a larger
+// fencing token than the one before.
 type Attempt struct {
 	// Outcome is [Pending] until no further answer can change it. With [Ours], FencingToken is the lease's.
 	Outcome      State
@@ -95,13 +96,14 @@ func (a *Attempt) NextToConfirm() int {
 	return server
 }
 
-// IsInGrace reports whether a majority has granted the key with different fencing tokens, while a further vote could
-// still make a round of confirmations unnecessary.
+// IsInGrace reports whether a majority has granted the key with different fencing tokens, and the attempt is waiting
+// for a further vote. That vote could give a majority the same token, and so save the confirmations.
 func (a *Attempt) IsInGrace() bool {
 	return a.Outcome == Pending && a.confirmations == 0 && a.Grants() >= Needed(len(a.voters))
 }
 
-// EndGrace stops waiting for such a further vote, so that the confirmations begin; see [Attempt.IsInGrace].
+// EndGrace stops waiting for a further vote to give a majority the same fencing token, so that the confirmations begin;
+// see [Attempt.IsInGrace].
 func (a *Attempt) EndGrace() {
 	a.isGraceOver = true
 	a.settle()
@@ -141,8 +143,9 @@ func (a *Attempt) failure(moreRefusals int) State {
 	return Unknown
 }
 
-// agree handles a majority of grants with different fencing tokens. Once the awaited answers cannot make those equal,
-// it picks one for the servers to confirm, or fails after maxConfirmations rounds.
+// agree handles a majority of grants with different fencing tokens. If the outstanding answers cannot give a majority
+// the same token, it picks one and has the other servers confirm it. The attempt fails after maxConfirmations such
+// rounds.
 func (a *Attempt) agree(needed int) {
 	for !a.mayAgree(needed) {
 		if a.confirmations == maxConfirmations {
@@ -166,8 +169,8 @@ func (a *Attempt) mayAgree(needed int) bool {
 	return a.having(a.FencingToken)+rising >= needed
 }
 
-// agreeable returns the fencing token to confirm: the largest granted one that is at most maxClockDistance above what a majority
-// can have.
+// agreeable returns the fencing token to confirm. It finds the smallest token to which a majority can be raised, and
+// returns the largest granted token that is at most maxClockDistance above that.
 func (a *Attempt) agreeable(needed int) int64 {
 	var tokens []int64
 	for _, v := range a.voters {
@@ -197,7 +200,8 @@ func (a *Attempt) count(matches func(voter) bool) (found int) {
 	return found
 }
 
-// Proposal is the fencing token that all servers are likely to grant, given the largest that was seen and their clock.
+// Proposal returns a fencing token that all servers are likely to grant. seen is the largest token that any has
+// reported, and is ignored if it is far ahead of clockMicros, the servers' time.
 func Proposal(seen, clockMicros int64) int64 {
 	if seen > clockMicros+maxClockDistance {
 		return clockMicros
@@ -206,8 +210,8 @@ func Proposal(seen, clockMicros int64) int64 {
 }
 
 const (
-	// maxConfirmations limits the rounds of confirmations. Two cover a lost reply, and a lost grant with the largest
-	// fencing token.
+	// maxConfirmations limits the rounds of confirmations. Two rounds are enough to recover from a lost reply, and from
+	// the loss of the grant with the largest fencing token.
 	maxConfirmations = 2
 	// maxClockDistance is how far a fencing token may be ahead of the clock or the majority and still be adopted: an hour in
 	// microseconds. A damaged counter must not spread to the other servers.

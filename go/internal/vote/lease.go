@@ -33,8 +33,9 @@ func (m *Majority) Verdict() State {
 
 // Placement knows which servers have had the key of a lease without a gap.
 //
-// At every moment a majority must have had the key, or another client may have held the lock in between. So a key that
-// was set later counts only once a majority has confirmed a renewal that was sent after that.
+// A majority must have had the key at every moment, or another client may have held the lock in between. So a key that
+// was set late does not count towards the majority at first. It counts once a majority has confirmed a renewal that was
+// sent after the key was set.
 type Placement struct {
 	// since is when each server first reported the key. It is zero for a server without it.
 	since []Moment
@@ -63,8 +64,8 @@ func (p *Placement) Voted(server int) {
 	}
 }
 
-// Report records any answer other than a timely grant, and returns what it counts as. Our key counts as [Gone] until it
-// is proved.
+// Report records any answer other than a timely grant, and returns the state to use in the vote. If the server has our
+// key but does not count towards the majority yet, that state is [Gone]; see [Placement.Counts].
 func (p *Placement) Report(server int, state State) State {
 	switch state {
 	case Ours:
@@ -86,6 +87,6 @@ func (p *Placement) Prove(sent Moment) { p.provedAt = max(p.provedAt, sent) }
 // HasKey reports whether the server had the key at its last answer.
 func (p *Placement) HasKey(server int) bool { return p.since[server] > 0 }
 
-// Counts reports whether the server's key counts towards a majority: the server has had it since a majority last proved
-// the lease.
+// Counts reports whether the server's key counts towards a majority. It does if the server already had the key when a
+// majority was last known to have it, and has kept it since.
 func (p *Placement) Counts(server int) bool { return p.HasKey(server) && p.since[server] <= p.provedAt }

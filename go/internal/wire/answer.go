@@ -27,8 +27,8 @@ const (
 	BadFence Kind = "fault"
 	BadQueue Kind = "queue fault"
 	Renewed  Kind = "renewed"
-	// Gone and Free say that the key does not exist, or that its group lacks this share. Gone answers a renewal, and
-	// Free a release or a resumption.
+	// Gone and Free say that the key does not exist, or that this share is not among the lock's holders. Gone answers a
+	// renewal, and Free answers a release or a resumption.
 	Gone            Kind = "gone"
 	Free            Kind = "free"
 	Released        Kind = "released"
@@ -80,7 +80,7 @@ type Answer struct {
 	refusal string
 }
 
-// ErrStrayReply says that a connection is out of step with its requests.
+// ErrStrayReply says that a reply does not match its request, so the connection's replies are out of step.
 var ErrStrayReply = errors.New("the reply belongs to another request")
 
 // Decode reads the reply to a request that was sent with this number.

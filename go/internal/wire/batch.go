@@ -100,8 +100,9 @@ func (b Batch) encodeRenewals() Call {
 	return call
 }
 
-// Decode returns an answer for each member. The members that the reply does not mention have succeeded,
-// and share one answer. So any part that is not understood fails the whole batch.
+// Decode returns an answer for each member. Members that the reply does not mention have succeeded, and share one
+// answer. A part of the reply that cannot be matched to a member fails the whole batch, since skipping it could turn a
+// failure into a success.
 func (b Batch) Decode(number string, reply any) ([]*Answer, error) {
 	parts, _ := reply.([]any)
 	if len(parts) == 0 || parts[0] != number {

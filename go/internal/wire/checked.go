@@ -29,7 +29,8 @@ type Checked struct {
 	MaxTTL    time.Duration
 	Database  int
 	IsDurable bool
-	// SentAt is when the client sent the request. It lets a closed server time its closure by the client's clock too.
+	// SentAt is when the client sent the request. With it, a closed server can measure how long it has been closed by
+	// the client's clock as well as its own.
 	SentAt time.Time
 }
 
@@ -97,7 +98,8 @@ func (c Checked) decode(number string, fields replyFields) (Answer, error) {
 	return answer, nil
 }
 
-// WithNewSecret returns the lock token for another round of votes. It keeps the label, and the mark of a candidate.
+// WithNewSecret returns a copy of a lock token with a new random secret, for another round of votes. It keeps the
+// label, and the mark of a candidate in an election.
 func WithNewSecret(token string) string {
 	const random = secretDigits - len(candidate)
 	return randomHex(random) + token[random:]

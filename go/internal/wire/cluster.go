@@ -51,9 +51,11 @@ func readNode(fields replyFields, origin string) Node {
 // that has named it.
 func nodeAddress(host, port, origin string) string {
 	originHost, originPort, _ := net.SplitHostPort(origin)
-	// A cluster in a container may know itself only by loopback.
+	// A node in a container may announce a loopback address. If we reached origin at another host, use that host
+	// instead.
 	isElsewhere := net.ParseIP(host).IsLoopback() && !net.ParseIP(originHost).IsLoopback() && originHost != "localhost"
-	// "<nil>" is a null: with `cluster-preferred-endpoint-type unknown-endpoint`, a node names no host.
+	// Use origin's host if the node names no usable one. "<nil>" is a null reply, which a node sends with
+	// `cluster-preferred-endpoint-type unknown-endpoint`.
 	if host == "" || host == "?" || host == "<nil>" || isElsewhere {
 		host = originHost
 	}
@@ -98,8 +100,8 @@ func Redirection(err error, origin string) (target string, isAsking bool) {
 // IsTryAgain reports whether a node has run nothing because only some of the keys have migrated.
 func IsTryAgain(err error) bool { return redis.HasErrorPrefix(err, "TRYAGAIN") }
 
-// IsInterrupted reports whether a script has stopped in a migrating slot, at a key that it had deleted
-// itself. A part of it has run.
+// IsInterrupted reports whether a script has failed midway in a migrating slot, because it accessed a key that it had
+// just deleted. Its earlier commands have run.
 func IsInterrupted(err error) bool {
 	text := err.Error()
 	isAtMissingKey := strings.Contains(text, "access a non local key") || strings.Contains(text, "during rehashing of")

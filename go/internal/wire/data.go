@@ -18,8 +18,8 @@ const MaxDataSize = 32 << 20
 // ErrLargeReply is the error of a read beyond [MaxDataSize].
 var ErrLargeReply = Rejection(fmt.Sprintf("the reply exceeds %d MiB; read a part of a collection, or store smaller values", MaxDataSize>>20))
 
-// Measure sets the call's size, and refuses one beyond [MaxDataSize]. It marshals the user's own types, so
-// all copies have the same bytes.
+// Measure sets the call's size, and returns an error if that exceeds [MaxDataSize]. It also replaces each argument that
+// has MarshalBinary, except a time, with its bytes, so that a resent call is identical.
 func (c *GuardedCall) Measure() error {
 	// perWord is the allowance in bytes for each key or argument: enough for a number, or for the framing of a string.
 	const perWord = 16
@@ -38,7 +38,7 @@ func (c *GuardedCall) Measure() error {
 		case []byte:
 			c.Size += len(arg)
 		case time.Time, *time.Time:
-			// go-redis writes these as text, although they have MarshalBinary.
+			// Leave times alone: go-redis writes them as text, although they have MarshalBinary.
 		case encoding.BinaryMarshaler:
 			bytes, err := arg.MarshalBinary()
 			if err != nil {

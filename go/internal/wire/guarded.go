@@ -1,7 +1,7 @@
 package wire
 
-// The call of guarded.lua, whose head in crates/core/src/script lists its arguments and replies. It may be
-// sent more than once.
+// This file builds the calls of guarded.lua, each of which may be sent more than once. The script's header in
+// crates/core/src/script lists its arguments and replies.
 
 import (
 	"cmp"
@@ -81,8 +81,8 @@ func NewGuardedCommit(grants []GrantID, commands [][]any) (*GuardedCall, error) 
 // IsCommit reports whether the call is a commit, and not a read.
 func (c *GuardedCall) IsCommit() bool { return c.Receipt != "" }
 
-// TouchReceipt writes to the receipt with this key, so that a WAIT behind it also covers the commit. The
-// answer is [Renewed] or [Gone].
+// TouchReceipt is a request that resets the TTL of the commit receipt with this key. Since that is a write, a WAIT that
+// follows it also covers the earlier commit. The answer is [Renewed] or [Gone].
 type TouchReceipt string
 
 func (t TouchReceipt) Key() string { return string(t) }
@@ -197,8 +197,8 @@ type MissingGrant struct{ KnowsLock bool }
 
 func (MissingGrant) Error() string { return "the data's server does not have the grant" }
 
-// Migrating is the refusal of a slot that migrates key by key. A script runs only where all its keys are,
-// and a commit's receipt is nowhere yet.
+// Migrating is a cluster's refusal of a guarded call while the keys' slot migrates key by key. A script then runs only
+// at a server that already has all its keys, and a commit's receipt does not exist yet.
 type Migrating string
 
 func (m Migrating) Error() string {
@@ -206,8 +206,8 @@ func (m Migrating) Error() string {
 		"; if the migration is stuck, run `redis-cli --cluster fix`"
 }
 
-// maxCommands is the most commands in one guarded call. During a call the server does nothing else, not even renew its
-// lease.
+// maxCommands is the most commands in one guarded call. While it runs a call, the server can do nothing else, not even
+// renew the caller's lease.
 const maxCommands = 10_000
 
 // ReceiptTTL is how long a commit's receipt is kept. It outlasts the default retries of the Redis clients.

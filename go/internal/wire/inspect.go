@@ -12,7 +12,8 @@ type Inspect struct{ Keys }
 func (Inspect) Script() *Script { return InspectScript }
 
 func (i Inspect) Encode(bool) Call {
-	// Shares may hold the lock, whichever kind of lock asks.
+	// Always include the key of the shares, since readers or permit holders may have the lock even if an exclusive Lock
+	// asks.
 	i.IsShare = true
 	return newCall(InspectScript, i.all(), strconv.Itoa(maxListed), "0")
 }
@@ -39,7 +40,8 @@ type Inspection struct {
 // Waiter is an entry of the queue.
 type Waiter struct {
 	Token string
-	// WaitingFor is the time since the waiter's ticket, or zero if the ticket is no plausible time.
+	// WaitingFor is how long the waiter has waited, going by the time in its [Ticket]. It is zero if the ticket is no
+	// plausible time.
 	WaitingFor time.Duration
 }
 

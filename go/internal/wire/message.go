@@ -9,8 +9,8 @@ const (
 	// HandOver says that the lock was handed to the waiter. FencingToken is set, or zero if the waiter must confirm the
 	// grant.
 	HandOver MessageKind = "g"
-	// Watch asks the waiter to make another attempt after TTLMillis. If Suspect names a client, that attempt checks on
-	// a hand-over to that client, as the waiter's successor watch.
+	// Watch asks the waiter to make another attempt after TTLMillis. If Suspect names a client, the lock was handed to
+	// that client, and the attempt checks whether it has frozen.
 	Watch MessageKind = "w"
 )
 

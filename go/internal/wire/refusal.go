@@ -36,8 +36,8 @@ func IsMisconfigured(err error) bool { return errors.As(err, new(Misconfigured))
 
 // IsPermanent reports whether the server will refuse the request until somebody changes a setting.
 func IsPermanent(err error) bool {
-	// Let a login failure decide for itself. It knows more than its error text, such as that a credentials provider may
-	// soon have another password.
+	// If the error has its own IsPermanent method, as a login failure does, use that. It knows more than the error text
+	// shows, such as that a credentials provider may soon have another password.
 	var login interface{ IsPermanent() bool }
 	if errors.As(err, &login) {
 		return login.IsPermanent()
@@ -111,7 +111,8 @@ func adviceAboutScripts(err error) string {
 // Redis 6 begins with the script's name.
 func IsReadOnly(err error) bool { return strings.Contains(err.Error(), "READONLY ") }
 
-// ReadOnly returns a READONLY refusal for a server that was found to be a replica, but has not refused by itself.
+// ReadOnly makes a READONLY refusal for a server that the client has found to be a replica, although the server has
+// refused nothing.
 func ReadOnly(address string) Refusal {
 	return Refusal("READONLY " + address + " is a replica, and locks need the primary")
 }
@@ -128,7 +129,8 @@ func IsBusy(err error) bool { return redis.HasErrorPrefix(err, "BUSY") }
 // LacksScript reports whether the server needs the script's text.
 func LacksScript(err error) bool { return redis.HasErrorPrefix(err, "NOSCRIPT") }
 
-// LacksEvalsha reports whether the server or the user's ACL allows only the texts of scripts.
+// LacksEvalsha reports whether the server or the user's ACL refuses EVALSHA, so that scripts must be sent in full with
+// EVAL.
 func LacksEvalsha(err error) bool {
 	if !IsRefusal(err) {
 		return false

@@ -23,10 +23,11 @@ type Acquire struct {
 	Token      string
 	TTL        time.Duration
 	WaiterInfo WaiterInfo
-	// OtherLibraries says that clients of other libraries poll for the lock, so that the queue gives them turns.
+	// OtherLibraries says that clients of other libraries poll for the lock, so the queue leaves it free for them now
+	// and then.
 	OtherLibraries bool
-	// ExpectsNoGrant says that the attempt will probably find the lock held. It is not sent. With replicas, it holds
-	// WAIT back until the answer is known to need it.
+	// ExpectsNoGrant says that the attempt will probably find the lock held. The server never sees this field. With
+	// replicas, it lets the client omit WAIT, and resend the attempt with WAIT only if it is granted.
 	ExpectsNoGrant bool
 }
 
@@ -35,10 +36,10 @@ type WaiterInfo struct {
 	// Entry is the waiter's member in the server's queue, from [NewEntry].
 	Entry  string
 	Ticket Ticket
-	// Backdate backdates a waiter that has no ticket yet: it joins the queue as if it had arrived this long ago.
+	// Backdate lets a waiter that has no ticket yet join the queue as if it had arrived this long ago.
 	Backdate time.Duration
 	// Suspect is the channel of a client whose handed-over grant should have ended by now. If the lock is free, the
-	// script takes that client to be stopped, and removes its waiters.
+	// script assumes that this client is frozen, and removes its waiters.
 	Suspect string
 }
 
@@ -104,7 +105,7 @@ type Release struct {
 	Token, Entry string
 	// Tombstone keeps a request that arrives later from taking the lock.
 	Tombstone bool
-	// HasLongTTL says that the lock may last for longer than [LongTTL], so its fence key is shortened.
+	// HasLongTTL says that the lock's TTL may exceed [LongTTL]. The release then shortens the TTL of the fence key too.
 	HasLongTTL bool
 	CoolDown   *CoolDown
 	// OtherLibraries is as in [Acquire].
@@ -116,14 +117,16 @@ type Release struct {
 	FencingToken int64
 }
 
-// Timeouts reports callers whose time has run out. The zero value reports nothing.
+// Timeouts is the report, sent with a release, of callers whose time has run out. The server detects overload by it.
+// The zero value reports nothing.
 type Timeouts struct {
 	Count int
-	// Spread is for how long the overload lasts, if this report begins or prolongs one.
+	// Spread is how long the server should treat the lock as overloaded, if this report begins or prolongs an overload.
 	Spread time.Duration
 }
 
-// CoolDown keeps a lock after its release, under a value from [CoolingToken].
+// CoolDown keeps a released lock for the rest of its minimum hold. The key then holds Token, from [CoolingToken], for
+// Span.
 type CoolDown struct {
 	Token string
 	Span  time.Duration

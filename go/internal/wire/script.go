@@ -36,7 +36,9 @@ type Script struct {
 	Text, Hash string
 	// CanProve says that the script can check whether the user has all permissions for a lease.
 	CanProve bool
-	// usual is the kind of answer that the script shortens to one string.
+	// usual is the script's most common kind of answer, which its reply does not name. The script returns that answer
+	// as one short string, and a batch script does not list the members that got it. usual is empty if the script has
+	// no such short form.
 	usual Kind
 }
 

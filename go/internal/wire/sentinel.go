@@ -34,7 +34,8 @@ func ReadPrimary(master, hostAndPort any) (primary Monitored, epoch int64) {
 	address := net.JoinHostPort(fields.Text(0), fields.Text(1))
 	primary = readMonitored(master)
 	if primary.Address != address {
-		// For a second, the leader of a failover describes the old primary with the new epoch.
+		// The two replies name different servers, so use the second address without the first reply's details. For a
+		// second after a failover, the sentinel that led it still describes the old primary, with the new epoch.
 		primary = Monitored{Address: address, Health: Disconnected}
 	}
 	return primary, parseNumber(field(master, "config-epoch"))

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// The statements that claim a lock's row in tenure_fences, in a transaction that is known to be one.
+// The statements that claim a lock's row in tenure_fences, for use when the client knows that a transaction is open.
 const (
 	// UpsertInPostgreSQL and UpsertInSQLite claim a lock's row, and leave it unchanged if it has a later holder. Their
 	// parameters are the row's name, the fencing token and the holder.
@@ -30,15 +30,15 @@ func (g GrantID) ReadFence() string {
 	return fmt.Sprintf("SELECT fence FROM tenure_fences WHERE name = '%s'", g.RowName())
 }
 
-// Reset returns the statement with which an operator clears the grant's row, if that has this fencing token from a
-// wrong clock.
+// Reset returns the statement with which an operator resets the fencing token in the grant's row, after a wrong clock
+// has set it too high. The statement changes the row only if that still has the given token.
 func (g GrantID) Reset(token int64) string {
 	return fmt.Sprintf("UPDATE tenure_fences SET fence = 0, turn = turn + 1 WHERE name = '%s' AND fence = %d",
 		g.RowName(), token)
 }
 
 // The remaining statements run through a user's Query function, and match those of crates/tenure/src/guarded. Each
-// SELECT gives the negated fencing token of a later holder, or else a random nonce plus its result.
+// SELECT returns one number: its result plus a random nonce, or a later holder's fencing token with a minus sign.
 
 // Upsert returns the statement that locks the grants' rows, and claims those that have no later holder.
 func Upsert(grants []GrantID) string {
@@ -49,8 +49,8 @@ func Upsert(grants []GrantID) string {
 	return upsertStart + strings.Join(rows, ", ") + upsertEnd
 }
 
-// LockRowsInMySQL returns the statement that creates or locks the grants' rows. It changes no existing row, since a
-// write would show the current row even to an old snapshot.
+// LockRowsInMySQL returns the statement that creates or locks the grants' rows. It changes no existing row: a
+// transaction sees the current version of any row that it has changed, which would hide an old snapshot.
 func LockRowsInMySQL(grants []GrantID) string {
 	var rows []string
 	for _, g := range grants {
@@ -64,11 +64,12 @@ func LockRowsInMySQL(grants []GrantID) string {
 // without a row.
 func (g GrantID) ReadTurn(nonce int64) string { return g.selectNumber(nonce, "turn", -1, g.source()) }
 
-// ReadStamp returns the statement that selects the transaction's stamp, [StartStamp] or [IDStamp]. It names the row, so
-// that a sharded database asks the server that will give the verdict.
+// ReadStamp returns the statement that selects a stamp which identifies the transaction: [StartStamp] or [IDStamp]. It
+// names the grant's row, so that a sharded database sends it to the same server as the fence's final SELECT.
 func (g GrantID) ReadStamp(nonce int64, stamp string) string {
-	// Use a locking read: a pooler may send a plain read to a standby, whose transaction has another stamp. No fence is
-	// negative, so this locks no row for which the write could wait, if the user's function uses two connections.
+	// Use a locking read, since a pooler may send a plain read to a standby, whose transaction has another stamp. The
+	// condition fence < 0 matches no row, so nothing is locked. A locked row could block the following write, if the
+	// user's function wrongly uses two connections.
 	lockingRead := fmt.Sprintf("SELECT 1 FROM %s AND fence < 0 FOR UPDATE SKIP LOCKED", g.source())
 	return fmt.Sprintf("SELECT %d + %s AS tenure FROM (SELECT COUNT(*) FROM (%s) g) f", nonce, stamp, lockingRead)
 }
@@ -88,8 +89,9 @@ func (g GrantID) Claim(seenTurn int64) string {
 // VerdictInPostgreSQL returns the fence's final SELECT. That gives [Fenced] if the row has this grant and the
 // transaction's stamp is still the one that was seen, or else [NoTransaction].
 func (g GrantID) VerdictInPostgreSQL(nonce int64, stamp string, seen int64) string {
-	// Skip the row if another transaction has locked it. It may be from an earlier fence of this holder, if the user's
-	// function has hidden an error of the write. Waiting for it could mean waiting for the function's own pool.
+	// Skip the row if another transaction has locked it, which can happen if the user's function has hidden an error of
+	// the write. The row may then show an earlier fence of this holder. Waiting for it could mean waiting for a
+	// connection of the function's own pool.
 	locked := fmt.Sprintf("(SELECT fence, holder FROM %s FOR UPDATE SKIP LOCKED) f", g.source())
 	cases := fmt.Sprintf("WHEN fence = %d AND %s = %d THEN %d", g.FencingToken, stamp, seen, Fenced)
 	return g.selectVerdict(nonce, cases, NoTransaction, locked)
@@ -128,10 +130,11 @@ const (
 	OldSnapshot   = -2
 )
 
-// The SQL expressions that identify a transaction on PostgreSQL, modulo the 2^40 that an answer has room for.
+// The SQL expressions that identify a transaction on PostgreSQL. Their values are taken modulo 2^40, to fit into the
+// result of a fence's SELECT.
 const (
-	// StartStamp is the transaction's start in microseconds. It is NoStamp until the clock has moved on, since the next
-	// transaction could have the same start.
+	// StartStamp is the transaction's start time in microseconds. It gives NoStamp while the database's clock still
+	// shows that time, since the next transaction could then have the same start.
 	StartStamp = "CASE WHEN clock_timestamp() = CURRENT_TIMESTAMP THEN -1 ELSE " +
 		"MOD(CAST(EXTRACT(EPOCH FROM CURRENT_TIMESTAMP) * 1000000 AS BIGINT), 1099511627776) END"
 	NoStamp = -1
@@ -151,7 +154,7 @@ const (
 	FailsInMySQL  = "SET TRANSACTION READ WRITE"
 	FailsInSQLite = "PRAGMA temp.synchronous = OFF"
 
-	// FollowsTheClaim is a condition for MySQL that the previous statement was the claim. A BEGIN or COMMIT in between
-	// would set ROW_COUNT() to zero.
+	// FollowsTheClaim is a condition for MySQL's final SELECT. It checks that the previous statement was the UPDATE
+	// that claimed the row: a BEGIN or COMMIT in between would set ROW_COUNT() to zero.
 	FollowsTheClaim = " AND ROW_COUNT() <> 0"
 )
