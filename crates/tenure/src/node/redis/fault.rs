@@ -11,8 +11,9 @@ use crate::{
 
 /// Converts an error reply into a [`NodeError`], whose text does not repeat the password.
 ///
-/// The op counts as possibly applied unless the reply is known to rule that out: a script keeps the
-/// writes before its error, and a proxy that has lost its server cannot know what that has done.
+/// The op counts as possibly applied unless the reply is known to rule that out. A script that
+/// fails keeps its earlier writes, and a proxy that has lost its server cannot know whether the
+/// server ran the op.
 pub(super) fn of_reply(node: &Arc<str>, address: &ServerAddress, error_text: &str) -> NodeError {
     let is_from_script = error_text.contains("@user_script");
     let error_text = without_place(error_text);
@@ -36,17 +37,18 @@ pub(super) fn of_reply(node: &Arc<str>, address: &ServerAddress, error_text: &st
         }
         kind => NodeError::new(node, kind),
     };
-    // The server checks its state only at a script's first write, but permissions at each command.
+    // A script may have written before a permission error, since the server checks permissions at
+    // each command. It checks its own state, such as being a replica, only at the first write.
     let is_midway = is_from_script && kind == NodeErrorKind::NoPermission;
     if effect == Effect::Possible || is_midway {
         error = error.maybe_applied();
     }
-    // The source may soon give other credentials.
+    // The credentials can change, so a refused login may succeed with the next ones.
     if error.kind() == NodeErrorKind::Denied && address.changing_login().is_some() {
         error = error.remedied_by(Remedy::NewCredentials);
     }
-    // A node that reports its cluster as down still works itself, and may have other locks, so keep
-    // the connection.
+    // A node that reports its cluster as down still works itself, and may serve other locks. So
+    // retry later on the same connection.
     if kind == NodeErrorKind::Down && first_word(error_text) != "MASTERDOWN" {
         error = error.remedied_by(Remedy::Wait);
     }
@@ -145,14 +147,15 @@ pub(super) fn is_of_replica(error: &NodeError) -> bool {
 /// Whether the server does not have the script in its cache.
 ///
 /// Any text may follow the code, since Redis and Valkey differ. Older versions of Kvrocks put `ERR`
-/// before the code, and only their exact error text counts.
+/// before the code; that form is accepted only with their wording.
 pub(super) fn is_noscript(error_text: &str) -> bool {
     first_word(error_text) == "NOSCRIPT"
         || error_text.starts_with("ERR NOSCRIPT No matching script")
 }
 
-/// Whether `EVAL` may succeed after this error of `EVALSHA`. A user's Redis client may have put its
-/// own prefix before the error text of an unknown command.
+/// Whether `EVAL` may succeed after this error of `EVALSHA`: the script is not cached, or `EVALSHA`
+/// is denied or unknown. The word "unknown" may be anywhere, since a user's Redis client may add a
+/// prefix to the error text.
 pub(crate) fn lacks_script(error_text: &str) -> bool {
     let lower = error_text.to_ascii_lowercase();
     let is_about_command = lower.starts_with("noperm") || lower.contains("unknown ");
@@ -197,9 +200,9 @@ pub(super) fn refuses(error_text: &str, command: &str) -> bool {
 /// Whether a service refuses a script because it publishes messages. Our scripts do not fail when
 /// publishing is denied, so only a service that inspects their text causes such an error.
 ///
-/// `inputs` are the names that the server may repeat: the user, the key, and the lock token.
-/// Matches inside them are ignored, since a false match would make the link use scripts that do not
-/// publish, and those remove the waiters of other clients.
+/// `inputs` are the names that the error text may echo: the user, the key, and the lock token. A
+/// word such as "publish" inside them is ignored. A false match would make the link use scripts
+/// that do not publish, and those scripts remove the waiters of other clients.
 pub(super) fn refuses_messages(error_text: &str, inputs: &[&[u8]]) -> bool {
     let mut error_text = without_arguments(error_text).to_owned();
     for input in inputs.iter().filter_map(|input| std::str::from_utf8(input).ok()) {
@@ -207,7 +210,7 @@ pub(super) fn refuses_messages(error_text: &str, inputs: &[&[u8]]) -> bool {
             error_text = error_text.replace(input, " ");
         }
     }
-    // The codes of Redis itself, such as OOM, have other reasons.
+    // Accept only these two generic codes. A specific code, such as OOM, has another cause.
     let is_general = matches!(first_word(&error_text), "ERR" | "NOPERM");
     is_general && names_messages(&error_text)
 }
@@ -218,7 +221,8 @@ fn names_messages(text: &str) -> bool {
     words.any(|word| commands.iter().any(|command| word.eq_ignore_ascii_case(command)))
 }
 
-/// Whether the server refuses `SELECT`: it has fewer databases, or is a cluster or a proxy with one.
+/// Whether the server refuses `SELECT`, because the database number is too high, or because it is a
+/// cluster or a proxy that has only database 0.
 fn lacks_database(error_text: &str) -> bool {
     let is_unknown = first_word(error_text) == "ERR" && refuses(error_text, "select");
     is_unknown
@@ -226,7 +230,7 @@ fn lacks_database(error_text: &str) -> bool {
         || error_text.starts_with("ERR DB index is out of range")
 }
 
-/// What a request has written on the server, or may still write, after an error reply.
+/// Whether a request that got an error reply may have written on the server, or may still do so.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Effect {
     None,
@@ -247,7 +251,8 @@ fn classify_known(error_text: &str) -> Option<(NodeErrorKind, Effect)> {
         return Some((kind, Effect::None));
     }
     let error_text = without_arguments(error_text).to_ascii_lowercase();
-    // twemproxy has no `errno` to report if its server closes the connection in good order.
+    // twemproxy sends this text when its server has closed the connection cleanly, so that there is
+    // no `errno` to report.
     if error_text == "err unknown" {
         return Some((NodeErrorKind::Disconnected, Effect::Possible));
     }
@@ -260,7 +265,7 @@ fn classify_known(error_text: &str) -> Option<(NodeErrorKind, Effect)> {
 fn kind_of_code(code: &str) -> Option<NodeErrorKind> {
     use NodeErrorKind as Kind;
     Some(match code {
-        // A client that sent a password gets WRONGPASS.
+        // This means that no password was sent, since a wrong one gets WRONGPASS.
         "NOAUTH" => Kind::PasswordMissing,
         "WRONGPASS" => Kind::Denied,
         "NOPERM" => Kind::NoPermission,
@@ -292,11 +297,12 @@ const TEXTS: &[(&str, NodeErrorKind, Effect)] = {
         ("access a non local key", Kind::Migrating, Effect::Possible),
         ("during rehashing of the slot", Kind::Migrating, Effect::Possible),
         ("hash to the same slot", Kind::WrongNode, Effect::Possible),
-        // These states cannot begin during a script, so its first write has failed.
+        // These states cannot begin during a script, so the script failed at its first write, and
+        // wrote nothing.
         ("while the cluster is down", Kind::Down, Effect::None),
         ("access a slot not served", Kind::Down, Effect::None),
         ("on a stale replica", Kind::ReadOnly, Effect::None),
-        // SCRIPT KILL spares a script that has written.
+        // SCRIPT KILL never kills a script that has written, so this one had no effect.
         ("script killed by user", Kind::Busy, Effect::None),
         // A server or a proxy refuses a whole command.
         ("unknown command", Kind::UnknownCommand, Effect::None),
@@ -318,7 +324,7 @@ const TEXTS: &[(&str, NodeErrorKind, Effect)] = {
         ("upstream failure", Kind::Disconnected, Effect::Possible),
         ("upstream protocol error", Kind::Disconnected, Effect::Possible),
         // twemproxy sends the `strerror` of its connection to the server, in the wording of glibc
-        // or musl. Only a refusal proves that the connection was never open.
+        // or musl. Only "connection refused" shows that the request never reached the server.
         ("connection refused", Kind::Unreachable, Effect::None),
         ("connection timed out", Kind::TimedOut, Effect::Possible),
         ("operation timed out", Kind::TimedOut, Effect::Possible),

@@ -132,9 +132,9 @@ impl LinkHandle {
 
     /// Runs one step of the link's task, and has the next command wake that task.
     ///
-    /// A command given during the step wakes the task only after the runtime has run its timers.
-    /// Otherwise a server whose messages cause commands could keep a lost lease from being
-    /// reported.
+    /// If a command is given during the step, the task is woken only after the runtime has run its
+    /// timers. Otherwise a stream of server messages that each cause a command could starve the
+    /// timer that reports a lost lease.
     pub(super) fn run_task<T>(
         &self,
         cx: &mut Context<'_>,
@@ -157,8 +157,9 @@ impl LinkHandle {
         }
     }
 
-    /// Waits until a caller or a key watch needs a connection, or the link is retired. A watch may
-    /// be the link's only user, since renewals that wait for replicas take another link.
+    /// Waits until a caller or a key watch needs a connection, or the link is retired. A watch
+    /// alone is enough, since a holder sends nothing here if its renewals use the link that waits
+    /// for replicas.
     pub(super) async fn until_needed(&self) {
         let is_needed = || self.is_called() || self.has_watches();
         poll_fn(|_| if is_needed() { Poll::Ready(()) } else { Poll::Pending }).await;
@@ -174,7 +175,8 @@ impl LinkHandle {
             || self.callers_without_request.get() > 0
     }
 
-    /// Keeps the link connecting until the result is dropped.
+    /// Makes the link connect, and reconnect, even without a request, until the returned guard is
+    /// dropped.
     fn want_connection(&self) -> impl Drop + use<'_> {
         self.callers_without_request.update(|count| count + 1);
         self.wake_task();
@@ -217,8 +219,8 @@ impl LinkHandle {
             }
             Notice::SweepDue => self.command(LinkCommand::KeepChannels(self.waiters.channels())),
             Notice::KeyRead(key, value) => self.watches.seen(&key, value.as_deref()),
-            // Our own renewals change the key, too. So the link reads it again, which also continues
-            // the tracking.
+            // The change may be our own renewal, so read the key again to find out. That read also
+            // renews the tracking, which ends at each change.
             Notice::KeyChanged(key) => self.track(self.watches.changed(&key)),
             Notice::KeyMoving(key) => task::spawn(Rc::clone(self).track_later(key)),
             Notice::TrackingReset => self.track(self.watches.keys()),
@@ -231,8 +233,9 @@ impl LinkHandle {
         keys.into_iter().for_each(|key| self.command(LinkCommand::Track(key)));
     }
 
-    /// Reads and tracks a key again after a pause, while its slot migrates. No message would report
-    /// the key's arrival, and the watch follows it only once the node knows the new owner.
+    /// Reads and tracks a key again after a pause, because its slot is migrating. Polling is
+    /// needed, since no message reports the end of the migration, and the watch moves to the new
+    /// owner only once the node knows that owner.
     async fn track_later(self: Rc<Self>, key: LockKey) {
         self.context.timers.sleep_until(clock::now() + TRACK_AGAIN).await;
         if self.watches.has(&key) {
@@ -253,14 +256,15 @@ impl LinkHandle {
         self.read(|link| link.is_backlogged(clock::now()))
     }
 
-    /// Whether the server calls itself standalone, and has shown no shards; `None` between
-    /// connections.
+    /// Whether the server reports itself as standalone, and nothing suggests that it is a proxy for
+    /// several shards. `None` between connections.
     pub(super) fn seems_standalone(&self) -> Option<bool> {
         let has_shards = self.context.sharding.is_known() || !self.server.address.batches;
         Some(self.read(Link::is_standalone)? && !has_shards)
     }
 
-    /// Keeps the link connecting until its status gives a result.
+    /// Waits until `result` returns `Some`, and calls it again at each change of the link's status.
+    /// The link keeps connecting meanwhile.
     async fn until_status<T>(&self, result: impl Fn(&Link) -> Option<T>) -> T {
         let _wanted = self.want_connection();
         loop {
@@ -377,7 +381,7 @@ impl fmt::Debug for LinkHandle {
     }
 }
 
-/// See [`LinkHandle::want_connection`].
+/// The guard that [`LinkHandle::want_connection`] returns.
 struct ConnectionWanted<'a>(&'a LinkHandle);
 
 impl Drop for ConnectionWanted<'_> {

@@ -107,7 +107,8 @@ pub(super) struct Handshake {
     /// The server's reply to `HELLO`. `None` until it has answered in RESP3.
     hello: Option<Hello>,
     refusal: Option<NodeError>,
-    /// Whether the refusal may concern only `HELLO`, so that another `Opening` may succeed.
+    /// Whether the server may have refused only the command `HELLO`, and not the client, so that
+    /// another `Opening` may succeed.
     lacks_hello: bool,
     is_answered: bool,
 }
@@ -115,8 +116,8 @@ pub(super) struct Handshake {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Step {
     Hello,
-    /// A repeated `HELLO` without a login. It follows a command that shows whether the server
-    /// admits clients.
+    /// A second `HELLO`, without credentials, after the first got an unknown error. It follows an
+    /// `AUTH` or `PING`, which shows whether the server admits this client.
     SecondHello,
     Auth,
     Select,
@@ -180,8 +181,9 @@ impl Handshake {
         let Some(login) = self.server.address.credentials() else { return false };
         let password = login.password.expose().as_bytes();
         match login.user.as_ref().map(|user| user.expose()) {
-            // Name the default user only if `HELLO` has worked, since a proxy without `HELLO` may
-            // have no users either. A server takes a lone password for that of the default user.
+            // Send the default user's name only if `HELLO` has worked, since a proxy without
+            // `HELLO` may not know user names either. Otherwise send the password alone, which also
+            // logs in as the default user.
             Some(user) if user != DEFAULT_USER || self.hello.is_some() => {
                 resp::encode(out, &[b"AUTH", user.as_bytes(), password]);
             }
@@ -263,8 +265,9 @@ impl Handshake {
         self.select(out);
     }
 
-    /// Repeats `HELLO` without a login, since an unknown error may concern either. The server lacks
-    /// `HELLO` only if it admits the connection, and then refuses that command again.
+    /// Repeats `HELLO` without credentials, since the unknown error to the first one may concern
+    /// either the command or the login. If the server accepts `AUTH` or `PING` but refuses this
+    /// `HELLO` too, it lacks the command.
     fn say_hello_again(&mut self, out: &mut BytesMut) {
         if self.expected.is_empty() {
             self.ping(out);
@@ -273,8 +276,9 @@ impl Handshake {
         self.expected.push_back(Step::SecondHello);
     }
 
-    /// Whether this error refuses the password only because the default user needs none. With that
-    /// user's name, as in the address, the server would have accepted any password.
+    /// Whether this `AUTH` error only says that the default user, whom the address names, needs no
+    /// password. It can be ignored: had the user name been sent too, the server would have accepted
+    /// any password.
     fn needs_no_password(&self, error_text: &str) -> bool {
         let Some(login) = self.server.address.credentials() else { return false };
         let is_default = login.user.as_ref().is_some_and(|user| user.expose() == DEFAULT_USER);

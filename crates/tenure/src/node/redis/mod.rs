@@ -12,12 +12,12 @@
 //! socket            the framed socket of every connection
 //! ```
 //!
-//! Each hazard below has cost users of other libraries a lock. `tests/it/wire/oddities.rs` runs the
-//! oddities of servers through each kind of connection, so give a new one a row there.
+//! Each hazard below has cost users of other libraries a lock. `tests/it/wire/oddities.rs` tests
+//! each odd behaviour of servers on each kind of connection, so add a row there for any new one.
 //!
 //! # Late and misplaced messages
 //!
-//! * A command that timed out may still run. Its vote is *unknown*, and an undo follows it on the
+//! * A command that timed out may still run. Its outcome is *unknown*, so an undo follows it on the
 //!   same connection.
 //! * Bytes of a dead connection may arrive after the undo on the new one. So a new connection first
 //!   sends `CLIENT KILL ID` for the old one. If that is not permitted, the engine repeats the undo
@@ -28,30 +28,30 @@
 //!   first, and a mismatch closes the connection.
 //! * `NOSCRIPT` in a pipeline reorders requests. So a connection sends each script in full the
 //!   first time. After `SCRIPT FLUSH`, it does not resend a request whose caller has gone.
-//! * A server may evict a script at any time. So the exit waits for the answer to a release that
-//!   was sent by its SHA-1.
+//! * A server may evict a script at any time. So before the program exits, it waits for the answer
+//!   to any release that was sent by its SHA-1, in case it must be resent.
 //!
 //! # Servers that are not what they seem
 //!
-//! * A replica runs a script that writes nothing without an error. So `HELLO` refuses replicas, and
-//!   a script tries a write that changes nothing before it reports a lock as free or gone
-//!   (`lib/primary.lua`). That needs no permission for `INFO`. For the same reason a renewal always
-//!   runs `PEXPIRE`.
-//! * A writable replica would run the scripts behind `HELLO`, so they read its role first
-//!   (`lib/role.lua`).
-//! * A demoted primary may accept writes. `HELLO` follows the renewals, which count only if the
-//!   role has not changed. It is also the heartbeat of waiters and holders.
+//! * A replica runs a script without an error, as long as the script writes nothing. So the client
+//!   rejects a server whose `HELLO` reply says that it is a replica. A script also tries a write
+//!   that changes nothing before it reports a lock as free or gone (`lib/primary.lua`), which needs
+//!   no permission for `INFO`. For the same reason a renewal always runs `PEXPIRE`.
+//! * A writable replica would run the scripts that are pipelined after `HELLO`, before the client
+//!   can reject it. So those scripts read the server's role first (`lib/role.lua`).
+//! * A demoted primary may accept writes. So a `HELLO` follows the renewals, and they succeed only
+//!   if it still reports a primary. `HELLO` is also the heartbeat of waiters and holders.
 //! * A demoted primary keeps its connections, while its address leads to the new one. After
 //!   `READONLY`, a new connection sends the refused requests again, once.
 //! * A server may refuse a feature only for a while. So every refusal expires (`link/facts.rs`).
-//! * A service or proxy may refuse `HELLO`, answer it in RESP2, or hang up. The requests behind it
-//!   are answered or undone. The next connection begins with `HELLO` alone and goes on in RESP2, or
-//!   begins with `PING`. A second connection then listens for waiters, and the link finds out
-//!   what else is missing.
+//! * A service or proxy may refuse `HELLO`, answer it in RESP2, or hang up. The requests pipelined
+//!   after it are answered or undone. The next connection sends `HELLO` alone and goes on in RESP2;
+//!   after another hang-up, `PING` replaces `HELLO`. In RESP2, a second connection receives the
+//!   waiters' notifications, and the link finds out which other features are missing.
 //! * A proxy sends a script to the server of its first key, and a cluster refuses keys of two
-//!   slots. So every script names the lock's key first. A lease that a batch reports as gone, and
-//!   each lease of a refused batch, is asked for alone. After `CROSSSLOT`, or if the lease was
-//!   there after all, each lock gets its own script (`node/batch.rs`).
+//!   slots. So every script names the lock's key first. If a batch is refused, or reports a lease
+//!   as gone, each affected lease is retried in a script of its own. After `CROSSSLOT`, or if the
+//!   lease was there after all, locks no longer share scripts (`node/batch.rs`).
 //!
 //! # Logins and permissions
 //!
@@ -60,9 +60,9 @@
 //!   travel with `HELLO`, in one round trip.
 //! * A proxy may demand `AUTH` before `HELLO`, and know no users. It gets the password alone if the
 //!   user is the default one (`handshake.rs`).
-//! * A service may be unable to check logins for a moment, and say so in its own words. An unknown
-//!   error at login is retried. It counts as a missing `HELLO` only if the server then admits the
-//!   connection, and refuses `HELLO` again.
+//! * A service may be unable to check logins for a moment, and each has its own error text for
+//!   that. So an unknown error at login is retried. The client concludes that the server lacks
+//!   `HELLO` only if the server then admits the connection, and refuses `HELLO` again.
 //! * A permission that only a later step needs may be missing. The first script that begins a lease
 //!   on a connection checks them all, on Redis 7 or later and on Valkey, and does nothing if one is
 //!   missing (`lib/rights.lua`).
@@ -76,18 +76,20 @@
 //! * A server may accept connections and never answer. A greeting that takes 2 s ends the
 //!   connection. So do two timeouts in a row, unless a caller with a longer time limit still
 //!   waits (`link/time_outs.rs`). `silence.rs` notices a dead connection sooner.
-//! * An idle connection may have died unnoticed (`link/idleness.rs`). The next connection repeats
-//!   its requests once. The engine repeats an attempt after its undo, with a new lock token.
+//! * An idle connection may have died unnoticed (`link/idleness.rs`). The next connection resends
+//!   its requests once. An acquisition is instead undone by the engine, and repeated with a new
+//!   lock token.
 //! * A server may greet and hang up again and again. The pauses between connections grow to 250 ms,
 //!   unless the last one lasted a second.
 //! * A server may send without end. The decoder refuses an oversized reply at its header, and keeps
-//!   only the beginning of a long string. After 64 KiB, timers run.
+//!   only the beginning of a long string. After every 64 KiB, reading yields so that timers can
+//!   run.
 //! * One address of a host may drop packets. The link tries the next after 250 ms, in parallel (RFC
 //!   8305).
-//! * An address may be wrong about TLS. A second connection tries the other way, and the error says
-//!   which scheme to write.
+//! * An address may be wrong about TLS. A second connection tests that, with TLS if the first had
+//!   none and vice versa, and the error says which scheme to write.
 //! * Certificates are replaced, and a file system may hang. A thread reads the files before each
-//!   handshake. After 1 s, or if they are unusable, the last content serves.
+//!   handshake. If that takes over 1 s, or they are unusable, their previous content is used.
 //! * A server may fail on a TLS session that it issued. The client repeats the handshake without
 //!   one, and stops resuming.
 

@@ -39,7 +39,8 @@ pub(super) struct RequestFields {
     /// The watched keys among those that this request renews. The server must be asked to track
     /// them again.
     pub(super) watched: Vec<LockKey>,
-    /// When the caller stops waiting. The time that this client takes to write the request is added.
+    /// When the caller stops waiting. If only this client has delayed the request, the time limit
+    /// restarts when the request is written.
     pub(super) deadline: Timestamp,
     /// How long the caller waits in all.
     pub(super) limit: Duration,
@@ -107,13 +108,14 @@ impl Receipt {
         self.0.sent_by.get()
     }
 
-    /// When the time limit ends, if the request was written without waiting for its server.
+    /// The deadline as restarted when the request was written. It is zero if the time limit has not
+    /// been restarted.
     pub(super) fn deadline(&self) -> Timestamp {
         self.0.deadline.get()
     }
 }
 
-/// Drops the waker, which would keep the memory of a caller that has gone.
+/// Drops the waker, which would otherwise keep the departed caller's task allocated.
 impl Drop for Receipt {
     fn drop(&mut self) {
         self.0.caller.take();
@@ -178,7 +180,8 @@ impl Request {
         self.outcome.sent_by.set(Some(link));
     }
 
-    /// Begins the time limit anew, if only this client has delayed the request so far.
+    /// Restarts the time limit at the request's first write, unless it has already waited for a
+    /// server. A delay within this client thus does not use up the limit.
     pub(super) fn record_written(&mut self, now: Timestamp) {
         if !mem::replace(&mut self.route.has_waited, true) {
             self.deadline = now + self.limit;
@@ -203,9 +206,9 @@ impl Request {
         is_abandoned && !matches!(self.op, Op::Release { .. })
     }
 
-    /// Whether a user's call would fail if this request did. The engine's own requests do not
-    /// count: it repeats a release with a tombstone until that is answered, and reads the clock in
-    /// the background.
+    /// Whether a user's call would fail if this request did. False for the engine's own requests: a
+    /// release with a tombstone, which it repeats until answered, and a background reading of the
+    /// clock.
     pub(super) fn has_caller(&self) -> bool {
         let is_awaited = Rc::strong_count(&self.outcome) > 1;
         is_awaited && !matches!(self.op, Op::Release { leave_tombstone: true, .. } | Op::Clock)
@@ -231,8 +234,9 @@ impl Request {
         matches!(self.op.unchecked(), Op::Acquire { .. } | Op::Steal { .. } | Op::ForceRelease(_))
     }
 
-    /// Whether the op can succeed on the next connection although this one ended with the error: a
-    /// replica that refused another op still answers a stale read.
+    /// Whether the request should be kept for the next connection after this one has ended with
+    /// `error`. True only for a stale read at a server that turned out to be a replica, since a
+    /// replica may answer it.
     pub(super) fn outlasts(&self, error: &NodeError) -> bool {
         error.kind() == NodeErrorKind::ReadOnly && self.accepts_replica()
     }
@@ -241,14 +245,16 @@ impl Request {
         matches!(self.op, Op::Inspect(Inspect { allow_stale: true, .. }))
     }
 
-    /// Whether the op may be sent before the server has accepted `HELLO`. A release may not be the
-    /// first such op, since it may only follow the request that it undoes.
+    /// Whether the op may be pipelined before the server has accepted `HELLO`. `is_first` says that
+    /// no other command is in flight. A release may not be first: it is pipelined only so that an
+    /// undo can follow its acquisition.
     pub(super) fn may_follow_hello(&self, is_first: bool) -> bool {
         !is_first || self.is_repeatable() || matches!(self.op.unchecked(), Op::Acquire { .. })
     }
 
-    /// Whether an answer counts only if its server is still responsible for the lock. A release
-    /// counts in any case, since repeating it would report the lock as lost.
+    /// Whether the answer is valid only if its server still owns the lock, so that the request must
+    /// be resent if the lock has moved. False for a release, since resending it would report the
+    /// lock as lost.
     pub(super) fn needs_owner(&self) -> bool {
         !self.route.is_asking && !matches!(self.op, Op::Release { .. } | Op::ForceRelease(_))
     }

@@ -26,7 +26,9 @@ impl Server {
         NodeError::new(&self.name, kind)
     }
 
-    /// The error of a request that has timed out while no attempt to connect had failed.
+    /// Returns the error for a request that timed out before it was sent, if no attempt to connect
+    /// has failed: `NoCredentials` if the credentials have not arrived yet, and otherwise
+    /// `TimedOut`.
     pub(super) fn why_unconnected(&self) -> NodeError {
         if self.address.login.as_ref().is_some_and(|login| login.current().is_none()) {
             let error = self.error(NodeErrorKind::NoCredentials).remedied_by(Remedy::Wait);

@@ -85,7 +85,8 @@ impl Connection<'_> {
     /// instead, after `MAX_READ` bytes, so that other tasks can run.
     fn poll_turn(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), NodeError>> {
         let mut budget = MAX_READ;
-        // A reply that has arrived may show that the connection works, whatever has timed out.
+        // Read before checking whether the link has given up on this connection. A reply that has
+        // arrived may show that the connection works, even if a request has timed out.
         self.read(cx, &mut budget)?;
         self.link.drive_open(|open| open.check_not_given_up())??;
         loop {
@@ -134,7 +135,8 @@ impl Connection<'_> {
         Ok(has_read)
     }
 
-    /// Writes as much as possible. Returns whether another round may find more to do.
+    /// Writes as much as possible. Returns whether it has written bytes or started the listener, in
+    /// which case the caller should poll again.
     fn write(&mut self, cx: &mut Context<'_>) -> Result<bool, NodeError> {
         let mut has_written = false;
         let mut needs_listener = false;

@@ -1,7 +1,7 @@
 //! Detects a connection that has died silently.
 //!
-//! Waiting for two timeouts would take longer than a short lease lasts. TCP keepalive would detect
-//! fewer failures, since load balancers acknowledge packets.
+//! Waiting for two requests to time out would take longer than a short lease lasts. TCP keepalive
+//! would detect fewer failures, since load balancers acknowledge packets.
 
 use std::{
     cell::Cell,
@@ -32,8 +32,9 @@ use crate::{
 /// late, a second connection finds out whether the server answers there. A connection that only
 /// waits for notifications expects no reply, so it sends a heartbeat.
 ///
-/// Ending a connection fails its requests, and one lost packet or a busy host delays a reply, too.
-/// So a reply is late only once a quarter of the time of the most urgent request has passed.
+/// Ending a connection fails its requests, and a reply may be delayed merely by a lost packet or a
+/// busy host. So a reply counts as late only after a quarter of the time that the most urgent
+/// request had left, or after `MAX_CHECK_TIMEOUT`.
 pub(super) struct SilenceWatch {
     may_die: bool,
     state: WatchState,
@@ -129,8 +130,9 @@ impl SilenceWatch {
                     if is_late(self.since, deadline()) {
                         return Poll::Ready(Silence::Dead);
                     }
-                    // A request has joined meanwhile and has time to wait, so the reply does not
-                    // count as late yet.
+                    // The server answers a new connection, but the earliest deadline has changed
+                    // meanwhile and leaves time to wait. So keep the connection, and check again
+                    // soon.
                     WatchState::Waiting(timers.time_limit(clock::now() + MIN_SILENCE))
                 }
             };
@@ -146,8 +148,8 @@ fn is_late(since: Timestamp, deadline: Option<Timestamp>) -> bool {
     deadline.is_none_or(|deadline| clock::now().since(since) >= check_timeout(deadline))
 }
 
-/// Completes only if the server answers a new connection, and had time to answer the old one.
-/// Meanwhile the node asks now and then whether another server has replaced this one.
+/// Completes once the server has answered a new connection, and has had time to answer the old one
+/// too. Until then, reports the silence periodically, so that the node checks for a failover.
 async fn until_answered(link: Rc<LinkHandle>) {
     let reports = async {
         loop {
@@ -187,7 +189,8 @@ async fn answers(link: &LinkHandle) -> bool {
     };
     let answer = socket::answers(&link.server.address, timers, on_accept);
     let answer = timers.within_limit(clock::now() + CONNECT_LIMIT, answer).await;
-    // Only a server that is slow or hangs accepts a connection and leaves it unanswered.
+    // Tell the link whether the host accepted the connection and did not then fail it. If such a
+    // connection stays unanswered, the server is slow or hangs, but is not gone.
     link.command(LinkCommand::HostAccepts(accepts.get() && answer != Some(false)));
     answer.unwrap_or(false)
 }
@@ -212,12 +215,13 @@ fn round_trip(link: &LinkHandle) -> Duration {
 const MIN_SILENCE: Duration = Duration::from_millis(40);
 
 /// The silence after which a reply counts as late, however distant its deadline. It lets TCP resend
-/// a lost packet. Together with the heartbeat interval, a waiter still loses less than two seconds.
+/// a lost packet. Even with the heartbeat interval added, a dead connection delays a waiter by less
+/// than two seconds.
 const MAX_CHECK_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// The heartbeat interval while callers wait for a lock, and so how long a waiter may miss its
-/// turn. It costs the server one small command per second and client, however many waiters the
-/// client has.
+/// The heartbeat interval while callers wait for a lock, and so how long a dead connection may hide
+/// a hand-over from a waiter. It costs the server one small command per second and client, however
+/// many waiters the client has.
 pub(super) const WAITER_HEARTBEAT: Duration = Duration::from_secs(1);
 
 /// The heartbeat interval while only holders expect notifications, and so how long they may miss a

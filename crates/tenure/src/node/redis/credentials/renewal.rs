@@ -27,8 +27,9 @@ impl LoggedIn {
         Self(address.credentials())
     }
 
-    /// Whether the login has expired, or is that of a former user. A new password alone does not
-    /// count, since a source may make one for each connection.
+    /// Whether the credentials have expired, or the address has since got another user name. A new
+    /// password alone does not end the login, since a `CredentialSource` may make one for each
+    /// connection.
     pub(in crate::node::redis) fn has_ended(&self, address: &ServerAddress) -> bool {
         let Some(used) = &self.0 else { return false };
         let has_expired = used.expires.is_some_and(|end| clock::now() >= end);
@@ -85,7 +86,8 @@ impl LoginRenewal {
         // Plan the next renewal even if the source has returned the same credentials again.
         if is_due || renewed == Some(Poll::Ready(())) {
             self.plan();
-            // The new timer runs only once it was polled.
+            // Have this task polled again, since the timer that `plan` has set starts only at its
+            // first poll.
             cx.waker().wake_by_ref();
         }
         is_due
@@ -106,6 +108,6 @@ impl LoginRenewal {
 /// for minutes, and no burden for the service that issues them.
 const RETRY: Duration = Duration::from_secs(5);
 
-/// The least time until the next renewal, since a source may return a cached token that expires at
-/// once.
+/// The least time until the credentials are renewed again. Without it, a `CredentialSource` that
+/// returns a cached token which is about to expire would be asked in a tight loop.
 const MIN_PAUSE: Duration = Duration::from_secs(1);

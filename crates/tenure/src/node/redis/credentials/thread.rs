@@ -22,14 +22,16 @@ use crate::{
 
 /// The thread on which a `CredentialSource` runs. It starts at the first request for credentials.
 ///
-/// A source may block, for example on a hung file system, while the engine's thread must go on
-/// reporting lost leases. A source may also need a tokio runtime that keeps its connections alive.
-/// The caller's runtime is not suitable, since a task that blocks it would cost the locks.
+/// The source may block, for example on a hung file system, so it cannot run on the engine's
+/// thread, which must go on reporting lost leases. It may also need a tokio runtime that keeps its
+/// connections alive. The caller's runtime is not suitable, since a task that blocks it would delay
+/// logins until leases are lost.
 #[derive(Debug)]
 pub(in crate::node::redis) struct CredentialThread {
     timers: Rc<Timers>,
     questions: RefCell<Option<mpsc::UnboundedSender<Question>>>,
-    /// The recent lease renewal with the shortest time limit.
+    /// The time limit and deadline of the most urgent recent lease renewal. They bound how long a
+    /// new connection waits for credentials.
     renewal: Cell<Renewal>,
     renewal_began: Notify,
     /// When the source last answered while there were no credentials.
@@ -59,14 +61,14 @@ impl CredentialThread {
         }
     }
 
-    /// Whether waiting for credentials has used over half of a time limit of length `limit` that
-    /// ends now.
+    /// Whether credentials arrived less than half of `limit` ago, after a time without any. If so,
+    /// a request that times out now after `limit` has spent most of that time waiting for them.
     pub(in crate::node::redis) fn has_used_most_of(&self, limit: Duration) -> bool {
         self.first_answer.get().is_some_and(|at| clock::now().since(at) < limit / 2)
     }
 
-    /// Records the renewal of a lease. While the last credentials are valid, a slow source gets
-    /// only half of the renewal's limit.
+    /// Records that a lease renewal with this time `limit` has begun. If the previous credentials
+    /// are still valid, a new connection then waits for fresh ones for only half of that limit.
     pub(in crate::node::redis) fn note_renewal(&self, began: Timestamp, limit: Duration) {
         let recent = self.renewal.get();
         if limit <= recent.limit || began >= recent.deadline {
@@ -103,9 +105,9 @@ impl CredentialThread {
         Ok(())
     }
 
-    /// Resolves once a lease renewal should stop waiting for the source, and use the `last`
-    /// credentials. It waits as long as the renewal's limit allows, since the server may have
-    /// revoked them.
+    /// Resolves once a new connection should use the `last` credentials, so that a lease renewal
+    /// does not time out while it waits for fresh ones. It waits up to half of the renewal's limit,
+    /// since the server may have revoked `last`. Never resolves if `last` has expired by then.
     async fn until_lease_needs(&self, last: &Credentials) {
         let began = clock::now();
         let mut provider_timeout = LIMIT_WITH_LAST;
@@ -143,7 +145,8 @@ impl CredentialThread {
     /// Asks the source for the credentials of all further logins.
     async fn replace(&self, server: &Server, limit: Duration) -> Result<(), NodeError> {
         let Some((login, source)) = server.address.changing_login() else { return Ok(()) };
-        // All servers of a cluster or a group have one login.
+        // Ask under the name of the user's address, since all servers of a cluster, or behind the
+        // same sentinels, share one login.
         let name = server.address.origin.as_ref().map_or(&server.name, |origin| &origin.name);
         let answer = self.timers.timeout_at(clock::now() + limit, self.ask(name, source)).await;
         match answer.unwrap_or_else(|| Err(format!("no answer within {limit:?}").into())) {

@@ -109,7 +109,8 @@ impl DataConnection {
                 let answered = batch.iter().zip(replies);
                 replies = answered.map(|(queued, reply)| queued.confirm(reply, count)).collect();
             }
-            // A server that refuses a request for its size answers before the end of the upload.
+            // Fail if all requests are answered before they were completely sent. A server does
+            // that when it refuses a request for its size, so pass on its error.
             if replies.len() == batch.len() && out.len() > wait_size {
                 return Err(match replies.pop() {
                     Some(DataReply::Failed { error, .. }) => error,
@@ -182,8 +183,8 @@ fn poll_transfer(
     Poll::Ready(Ok(before - out.len()))
 }
 
-/// The timeout of `WAIT`. It is short because `WAIT` occupies its connection; slower replicas are
-/// awaited through the commit's receipt.
+/// The timeout of `WAIT`. It is short because `WAIT` blocks its connection. If the replicas need
+/// longer, a separate step confirms the commit by its receipt.
 const WAIT_MS: &[u8] = b"100";
 
 /// The number of bytes to transfer before yielding to renewals and timers, as on a link.

@@ -60,7 +60,7 @@ impl DataPool {
         })
     }
 
-    /// Queues an attempt, and waits for its reply. After an error, the request may have run. If the
+    /// Queues an attempt, and waits for its reply. After `Err`, the request may have run. If the
     /// future is dropped while the attempt is still queued, nothing is sent.
     pub(in crate::node::redis) async fn send(
         self: &Rc<Self>,
@@ -135,8 +135,9 @@ impl DataPool {
         }
     }
 
-    /// Opens a connection, and serves batches on it until it ends. This runs as a task that
-    /// outlives the caller, or callers with short timeouts would never get a connection.
+    /// Opens a connection, and serves batches on it until it ends. This runs as its own task, so
+    /// that connecting continues when a caller gives up. Otherwise callers with short timeouts
+    /// would never get a connection.
     async fn run_connection(self: Rc<Self>) {
         let generation = self.generation.get();
         let opened = self.unless_aborted(Box::pin(self.open())).await.flatten();
@@ -162,7 +163,8 @@ impl DataPool {
         if self.open_count.get() == 0 {
             self.queue.take().into_iter().for_each(|queued| queued.fail(&error));
         } else {
-            // The server may be at its client limit, so the open connections serve the queue.
+            // The server may be at its client limit. Leave the queue to the open connections, and
+            // pause before another one is tried.
             self.context.timers.sleep_until(clock::now() + REOPEN_PAUSE).await;
         }
         None
@@ -243,8 +245,8 @@ impl DataPool {
             result = woken => result.is_ok(),
             () = self.context.timers.sleep_until(clock::now() + MAX_IDLE) => false,
         };
-        // Clear the flag even if another connection was woken, since this task will now take a
-        // batch or call `dispatch`.
+        // Clear `is_waking` even if the wake-up was for another connection. No request is stranded,
+        // since this task next takes a batch or calls `dispatch`.
         self.is_waking.set(false);
         if !has_work {
             self.idle.borrow_mut().retain(|waker| !waker.is_closed());

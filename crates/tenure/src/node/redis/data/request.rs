@@ -76,8 +76,8 @@ pub(crate) enum DataReply {
         error_text: String,
         error: NodeError,
     },
-    /// The request has reached no server. The error may come from a login; whether that login took
-    /// effect is irrelevant.
+    /// The request has reached no server, so it has not run. That holds even if the error, which
+    /// may be that of a login, is marked as possibly applied.
     NotSent(NodeError),
 }
 
@@ -144,8 +144,8 @@ impl QueuedAttempt {
     }
 }
 
-/// Interprets the reply to the request with this `id`. After an error, the connection is out of
-/// step with its requests.
+/// Interprets the reply to the request with this `id`. Returns `Err` if the message is not that
+/// reply: the connection is then out of step with its requests.
 pub(super) fn read_reply(
     server: &Server,
     id: u64,
@@ -165,7 +165,8 @@ pub(super) fn read_reply(
     reply.ok_or_else(|| out_of_step(server, &format!("request {id}")))
 }
 
-/// Reads the answer to `WAIT`. A refusal counts no replica, and the commits' replies stay valid.
+/// Returns the number of replicas that `WAIT` reports. An error reply gives 0, so that the replies
+/// to the commits before it stay valid.
 pub(super) fn read_count(server: &Server, incoming: &Incoming) -> Result<u32, NodeError> {
     match incoming {
         Incoming::Reply(Answer::Int(count)) => Ok(u32::try_from(*count).unwrap_or(0)),
@@ -214,8 +215,8 @@ fn put_number(out: &mut BytesMut, number: impl itoa::Integer) {
     resp::put_string(out, &[itoa::Buffer::new().format(number).as_bytes()]);
 }
 
-/// The bytes that each key or argument counts for in addition to its length, as in the script and
-/// in Go.
+/// The overhead in bytes that is added for each key or argument when a request's size is
+/// calculated. The script and the Go client use the same figure.
 const FRAMING: usize = 16;
 
 /// The size limit of a request or a reply that shares a batch. Most values are smaller, and a full

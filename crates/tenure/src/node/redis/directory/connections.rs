@@ -12,14 +12,15 @@ use super::{
 
 pub(super) struct Connections {
     asker: Asker,
-    /// The future that drives each source's connection. They are not tasks, so that a closed
-    /// connection can report nothing afterwards.
+    /// For each cluster node or sentinel, the future that drives its connection. These are not
+    /// tasks, so a connection can report nothing after `close` has dropped its future.
     next_events: BTreeMap<Source, NextEvent>,
     /// For each idle connection, the sender that passes it its next question.
     waiting: BTreeMap<Source, oneshot::Sender<Ask>>,
 }
 
-/// Runs until the next event of a source, and hands back the connection if it is still open.
+/// A future that yields the next event from a cluster node or sentinel, and the connection if it is
+/// still open.
 type NextEvent = Pin<Box<dyn Future<Output = (Event, Option<Connection>)>>>;
 
 impl Connections {

@@ -63,8 +63,8 @@ impl Driver {
             let deadline = self.view.borrow().next_deadline();
             tokio::select! {
                 biased;
-                // This branch comes first, since the view may have closed a connection that has an
-                // event ready.
+                // Check this first, so that the view's new actions run before any event is handled.
+                // The view may have closed a connection that has an event ready.
                 () = self.changed.notified() => {}
                 (source, event) = connections.next_event() => {
                     self.view.borrow_mut().handle(clock::now(), &source, event);

@@ -46,8 +46,8 @@ impl Directory {
         })
     }
 
-    /// Asks soon where the locks are, since something has failed or moved. An idle client leaves
-    /// that to its next request.
+    /// Requests an early topology refresh, for example because a request has failed or was
+    /// redirected. An idle client puts it off until its next request.
     pub(super) fn refresh(&self) {
         if let Some(driver) = self.driver() {
             driver.refresh();
@@ -62,8 +62,9 @@ impl Directory {
         self.in_use.is_in_use()
     }
 
-    /// Notes a request, and says whether the node may route it by the findings that it has read.
-    /// If not, the node keeps the request until the next finding.
+    /// Records that the client has a request, and returns whether the node's routing table is
+    /// recent enough for it. If not, the node holds the request back until the next topology
+    /// refresh is reported.
     pub(super) fn admit_request(&self) -> bool {
         let Some(driver) = self.driver() else { return true };
         driver.admit_request() && !self.findings.has_unread()
@@ -84,9 +85,9 @@ impl Directory {
         };
         let checked = proof::check(proof, address, &self.context).await;
         if checked.is_err() {
-            // Wake the view, since the expected identity may date from before a restart. A release
-            // that waits in the link does not count as a new request, so an idle client would never
-            // ask again.
+            // The expected identity may date from before a restart of the server, so wake the view
+            // to refresh it. An idle client would otherwise never do so, since a release that waits
+            // in the link is not a new request.
             driver.admit_request();
         }
         checked

@@ -1,5 +1,5 @@
-//! Opens an `PlainConnection`, a connection for plain commands, to each primary, replica or sentinel of a
-//! node.
+//! Opens a `PlainConnection`, a connection for plain commands, to each primary, replica or sentinel
+//! of a node.
 
 use std::{rc::Rc, sync::Arc, time::Duration};
 
@@ -17,8 +17,8 @@ use crate::{
     runtime::task,
 };
 
-/// How long to wait for a topology refresh. A server gets `CONNECT_LIMIT` each to accept the
-/// connection, to complete the handshake and to answer.
+/// How long to wait for a topology refresh. It allows `CONNECT_LIMIT` for each of three steps:
+/// connecting, the handshake, and the answer.
 const ROUND_LIMIT: Duration = CONNECT_LIMIT.saturating_mul(3);
 
 type PlainConnections = Vec<Result<PlainConnection, NodeError>>;
@@ -137,8 +137,8 @@ impl Directory {
         }
     }
 
-    /// Returns the current topology. Waits for a refresh, unless the client is following sentinels,
-    /// which announce each failover.
+    /// Returns the current topology. Waits for a refresh, unless an active client already knows the
+    /// primary from sentinels, which announce each failover.
     async fn current_finding(&self) -> Result<Finding, NodeError> {
         let timed_out = || NodeError::new(&self.name(), NodeErrorKind::TimedOut);
         let driver = self.driver().ok_or_else(timed_out)?;

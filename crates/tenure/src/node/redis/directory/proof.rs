@@ -21,20 +21,22 @@ pub(super) async fn check(
     let mut plain = match PlainConnection::open(Arc::clone(address), context).await {
         Ok(plain) => plain,
         Err(error) if may_spare_link(&error) => return Err(error),
-        // The link's own connection will fail in the same way, and give a better error.
+        // Skip the check: the link's own connection will fail in the same way, and give a better
+        // error.
         Err(_) => return Ok(()),
     };
     match proof {
         Proof::NodeOf { ids, is_cluster_alive } => match read_map(&mut plain).await {
             Ok(map) if ids.excludes(map.node_ids()) => Err(of_another_cluster(plain.name())),
             Ok(_) => Ok(()),
-            // A node that is loading, or has no slots yet, may turn out to belong to another
-            // cluster.
+            // Fail for now: a node that is loading, or has no slots yet, may turn out to belong to
+            // another cluster.
             Err(error) if error.is_retryable() => Err(error),
             // The user may not read the slot map, so the check is skipped.
             Err(error) if error.kind() == NodeErrorKind::NoPermission => Ok(()),
             Err(_) if plain.mode == Mode::Cluster => Ok(()),
-            // One server has taken the place of the whole cluster at the user's own address.
+            // The server at the user's own address is not a cluster node, and no node of the
+            // cluster answers. Accept it as the cluster's replacement.
             Err(_) if address.origin.is_none() && !is_cluster_alive => Ok(()),
             Err(_) => Err(outside_of_cluster(plain.name())),
         },

@@ -29,8 +29,8 @@ pub(super) struct Asker {
 /// An open connection to a cluster node or a sentinel.
 pub(super) struct Connection {
     plain: PlainConnection,
-    /// Whether the connection has yet to be asked for the primary, and so has no subscription to
-    /// failovers.
+    /// Whether `Question::Primary` has not yet been asked on this connection. The first such
+    /// question also subscribes to failover announcements.
     is_new: bool,
 }
 
@@ -156,7 +156,8 @@ async fn is_sentinel(plain: &mut PlainConnection, name: &[u8]) -> Result<bool, N
 }
 
 pub(super) async fn read_map(plain: &mut PlainConnection) -> Result<SlotMap, NodeError> {
-    // Always ask: some services have a slot map, although they do not call themselves a cluster.
+    // Ask even a server that does not report cluster mode, since some such services have a slot
+    // map.
     let reply = match plain.ask(&[b"CLUSTER", b"SLOTS"]).await {
         Err(error) if !error.is_retryable() && !may_be_node(plain, &error) => {
             return Err(plain.wrong_address());
@@ -208,9 +209,9 @@ async fn read_optional_text(
     }
 }
 
-/// Subscribes to a sentinel's failover announcements. If the sentinel refuses, the periodic
-/// questions notice a failover instead. The client also relies on those in RESP2, where a
-/// subscribed connection can ask nothing.
+/// Subscribes to a sentinel's failover announcements. Does nothing in RESP2, where a subscribed
+/// connection can ask no questions, and ignores a permanent refusal. In both cases, the periodic
+/// questions notice a failover instead.
 async fn subscribe_to_switches(plain: &mut PlainConnection) -> Result<(), NodeError> {
     if !plain.has_resp3 {
         return Ok(());
@@ -248,8 +249,9 @@ async fn read_primary(
         Some(primary) if primary.address == opinion.primary => {
             PrimaryReport { opinion, health: primary.health, run_id: primary.id }
         }
-        // For a second, the leader of a failover still describes the old primary in
-        // `SENTINEL MASTER`.
+        // For a second after a failover, the sentinel that led it still describes the old primary
+        // in `SENTINEL MASTER`. That health and run id do not apply to the new primary, so leave
+        // them out.
         _ => PrimaryReport { opinion, health: Health::Disconnected, run_id: None },
     })
 }

@@ -1,7 +1,7 @@
 //! How far the server is behind with its answers.
 //!
-//! A request that has timed out stays in a slow server's backlog. So until it is answered, the link
-//! writes no attempt whose answer would come too late as well, and the engine repeats no release.
+//! A request that has timed out stays in a slow server's backlog. Until it is answered, the link
+//! holds back acquisitions that would time out as well, and the engine does not resend releases.
 
 use std::time::Duration;
 
@@ -13,13 +13,13 @@ use crate::node::{
     redis::resp::{self, Incoming},
 };
 
-/// Tracks whether the latest answers have all taken about the same time, even while callers pause.
-/// Clients that wait for each answer keep a backlog constant too, but such a backlog changes once
-/// they pause.
+/// Tracks whether the round-trip time stays constant even while callers pause. That tells a slow
+/// network route from a backlog: a backlog can be constant too, if clients wait for each answer,
+/// but it changes once they pause.
 #[derive(Debug, Default)]
 struct SteadyRtt {
     took: Duration,
-    /// When a paused caller first had the delay measured.
+    /// When the first probe was sent for a paused caller, since the round-trip time last changed.
     paused_since: Option<Timestamp>,
     has_outlasted_pause: bool,
 }
@@ -33,8 +33,8 @@ impl SteadyRtt {
             self.paused_since.is_some_and(|since| now >= since + MEASUREMENT_INTERVAL);
     }
 
-    /// Whether the round-trip time has stayed constant through a pause of the callers. `longest`
-    /// includes the answer that is still to come.
+    /// Whether the round-trip time has stayed constant through a pause of the callers. `longest` is
+    /// the last round-trip time, or the age of the oldest unanswered command if that is greater.
     fn is_steady(&self, longest: Duration) -> bool {
         self.has_outlasted_pause && longest <= self.took + self.deviation()
     }
@@ -71,8 +71,9 @@ impl Link {
         self.state.rtt.smoothed
     }
 
-    /// Returns how far the server is behind, and when `key` was last found free. `resumed` is the
-    /// end of this process's last pause, during which an answer may have arrived.
+    /// Returns how far the server is behind, and when `key` was last found free. `resumed` is when
+    /// this process last resumed after being frozen. Waiting before then is not counted, since the
+    /// answer may have arrived unread.
     pub(in crate::node::redis) fn backlog(
         &self,
         now: Timestamp,
@@ -109,7 +110,8 @@ impl OpenLink<'_> {
         silence(self.now, self.session)
     }
 
-    /// Records that the socket has been given all commands so far. `clock` has the time after that.
+    /// Records the write time of the commands that the socket has just been given, and marks the
+    /// requests still queued as having waited. `clock` returns the time after the write.
     pub(in crate::node::redis) fn record_written(&mut self, clock: impl Fn() -> Timestamp) {
         self.session.in_flight.record_written(self.now, clock);
         for request in &mut self.link.queue {
@@ -134,12 +136,14 @@ impl OpenLink<'_> {
             last.steady.record_answer(self.now, took);
         }
         if is_late || earlier.is_some() {
-            // Releases may wait for the end of the backlog.
+            // Announce the change, since releases may be waiting for the backlog to end.
             self.link.notify(Notice::StatusChanged);
         }
     }
 
-    /// Asks whether a lock's key exists, if that is wanted and due.
+    /// Sends the requested `EXISTS` probe, which measures the server's delay, unless other commands
+    /// are unanswered. Probes are `MEASUREMENT_INTERVAL` apart, but one may come sooner to find out
+    /// whether a late answer was only a single stall.
     pub(super) fn measure_backlog(&mut self) {
         let Some(key) = self.link.measurements.wanted.take() else { return };
         let may_be_stall = self.was_last_answer_late() && !self.session.last_answer.is_lasting;
@@ -186,7 +190,8 @@ fn longest_wait(
 }
 
 /// Whether the server is slow, and has yet to answer a request that has timed out. Always false in
-/// a quorum, which goes on without a slow server, but should still send it the keys.
+/// a quorum: the client does not wait for a slow member, but should still send it requests, so that
+/// it gets the keys.
 fn is_backlogged(now: Timestamp, link: &LinkState, session: &Session) -> bool {
     !link.purpose.is_vote
         && backlog(now, link.resumed, link, session).is_long()

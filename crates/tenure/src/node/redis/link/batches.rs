@@ -1,10 +1,10 @@
 //! Acquisitions that are queued together share one script, and so do releases.
 //!
-//! No request waits for others to join it. If a server refuses a batch as a whole, the link follows
-//! the rule of [`batch::may_concern_some`].
+//! No request waits for others to join it. If a server refuses a batch as a whole,
+//! [`batch::may_concern_some`] decides whether its requests are retried one by one.
 //!
-//! The requests of a refused batch are sent again. So that none is overtaken meanwhile, later
-//! requests for the locks of a batch stay in the queue until it is answered.
+//! Such a retry must not be overtaken. So later requests for the locks of a batch stay in the queue
+//! until the batch is answered.
 
 use std::collections::VecDeque;
 
@@ -28,10 +28,10 @@ use crate::{
 impl OpenLink<'_> {
     /// Whether requests may share a script on this connection now.
     ///
-    /// A proxy that divides the keys among servers would run a batch on the server of its first
-    /// key, which would grant locks that another server holds. Such proxies offer fewer features
-    /// than a server does. So outside of a cluster, this starts a probe of the server's features,
-    /// and is true once all are known to work (`Level::A`).
+    /// A sharding proxy would run a batch on the server of its first key, which could then grant
+    /// locks that another server holds. Such proxies lack some features of a real server. So a
+    /// standalone server gets batches only once a probe, which this starts, has shown that all
+    /// features work (`Level::A`).
     pub(super) fn may_batch(&mut self, has_shards: bool) -> bool {
         let Some(permitted) = self.session.scripts.permitted() else { return false };
         let are_several =
@@ -69,7 +69,9 @@ impl OpenLink<'_> {
                     self.session.batches.record_sent(&requests);
                     self.session.in_flight.push(Expected::Batch { requests, id });
                     if is_release {
-                        // Even a script that is sent as text may be refused for one of its keys.
+                        // The program must not exit before the answer, even if the script was sent
+                        // as text. The batch may be refused because of one key, and its releases
+                        // must then be resent.
                         self.session.in_flight.mark_release(true);
                     }
                 }
@@ -105,7 +107,7 @@ impl OpenLink<'_> {
                 return Err(error);
             }
         };
-        // An error that ends the connection must not keep later answers from their callers.
+        // Deliver all answers before returning an error that ends the connection.
         let mut result = Ok(());
         for (request, reply) in requests.into_iter().zip(replies) {
             match reply {
@@ -119,8 +121,9 @@ impl OpenLink<'_> {
         result
     }
 
-    /// Fails the requests of a refused batch, or queues them again before all others. Each then
-    /// gets the error that concerns it, if any does.
+    /// Handles an error reply to a whole batch. If the error applies to all requests, it is handled
+    /// for all. Otherwise they go to the front of the queue and are resent one by one, so that only
+    /// the affected ones fail.
     fn handle_refused_batch(
         &mut self,
         requests: Vec<Request>,
@@ -156,8 +159,9 @@ pub(super) struct Batches {
 }
 
 impl Batches {
-    /// Whether a request must stay in the queue. A release never waits for an answer, since the
-    /// program may be ending, but it stays behind the request that it undoes.
+    /// Whether a request must stay in the queue because an unanswered batch contains its lock.
+    /// Renewals and polls never wait. A release waits only if the request that it undoes is among
+    /// those `held` back: the program may be exiting, so it cannot wait for a batch.
     pub(super) fn holds_back(&self, request: &Request, held: &VecDeque<Request>) -> bool {
         match request.op.unchecked() {
             Op::Release { .. } => held.iter().any(|earlier| request.undoes(earlier)),
@@ -182,8 +186,8 @@ impl Batches {
     }
 }
 
-/// Returns the lock of each request, or nothing if all requests are for one lock, since a refusal
-/// then concerns them all.
+/// Returns the lock of each request. Returns nothing if all are for the same lock: a refusal would
+/// then apply to all alike, so later requests need not wait for the batch.
 fn locks_if_several(requests: &[Request]) -> impl Iterator<Item = &LockKey> {
     let locks = || requests.iter().filter_map(|request| request.op.first_key());
     let first = locks().next();
@@ -205,8 +209,9 @@ impl Forming {
         Self { batches: Vec::new(), by_lock: HashMap::with_capacity(requests) }
     }
 
-    /// The index of the batch for this request, which may be a new one. `None` if the batches must
-    /// be written first, so that the requests for its lock keep their order.
+    /// Returns the index of the batch that this request can join, or of a new one. Returns `None`
+    /// if its lock is in a different batch: the batches must then be written first, to keep that
+    /// lock's requests in order.
     pub(super) fn batch_for(&self, request: &Request, slot: Option<Slot>) -> Option<usize> {
         let fits = |(its_slot, batch): &(Option<Slot>, Vec<Request>)| {
             *its_slot == slot

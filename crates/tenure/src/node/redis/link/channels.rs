@@ -24,8 +24,8 @@ pub(super) enum PubSubCommand {
     /// refused by a reply.
     ShardSubscribed(Channel),
     /// The end of both subscriptions to a slot's channel, by `SUNSUBSCRIBE` and then `UNSUBSCRIBE`.
-    /// The server's notice of a lost slot looks like the first answer, so only the second one
-    /// completes this.
+    /// Only the answer to `UNSUBSCRIBE` completes it, since the answer to `SUNSUBSCRIBE` looks like
+    /// the server's notice that it has lost the slot.
     ShardUnsubscribed { channel: Channel, is_half_answered: bool },
     /// The script that checks that messages arrive on this channel. `None` stands for the channel
     /// of the second connection in RESP2.
@@ -101,7 +101,8 @@ impl Channels {
         let pubsub = match slot {
             None => &mut self.own,
             Some(slot) => self.of_slots.entry(slot).or_insert_with(|| {
-                // A new name, so that the late end of an earlier subscription cannot end this one.
+                // Use a new random name, so that a late notice about an earlier subscription for
+                // this slot cannot be mistaken for the end of this one.
                 let channel = Channel::of_slot(slot, random::jitter());
                 resp::encode(out, &[b"SSUBSCRIBE", channel.as_bytes()]);
                 in_flight.push(Expected::PubSub(PubSubCommand::ShardSubscribed(channel.clone())));
@@ -114,8 +115,8 @@ impl Channels {
         pubsub.channel().clone()
     }
 
-    /// Gives up the channel of a slot that is not on this server. Returns the channel, unless it
-    /// was given up before.
+    /// Drops the channel of a slot that is not on this server, and unsubscribes from it. Returns
+    /// the channel, or `None` if it was dropped before.
     pub(super) fn lose(
         &mut self,
         name: &[u8],
@@ -164,8 +165,9 @@ impl Channels {
     }
 }
 
-/// The time between two sweeps for channels of slots without waiters. A lock in use loses its
-/// channel at most this often, which costs one waiter a round trip.
+/// The time between two sweeps, which unsubscribe from the channels of slots without waiters. The
+/// slot's next waiter needs an extra round trip to subscribe again, which happens at most this
+/// often.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The channel of one connection, subscribed when the first waiter comes.
@@ -222,9 +224,10 @@ impl PubSubChannel {
         is_new
     }
 
-    /// Verifies once that notifications work: the server must count a subscriber of this channel
-    /// and none of an unused one, and the test message must arrive. This fails behind some proxies,
-    /// and for users without access to channels. Returns whether an answer will follow.
+    /// Writes the script that tests notifications, unless a test has begun already. Returns whether
+    /// it did. To pass, the server must report a subscriber for this channel and none for an unused
+    /// one, and the test message must arrive. The test fails behind some proxies, and for users
+    /// without access to channels.
     ///
     /// The script does not access the key. It is sent because some proxies accept no script without
     /// a key.
@@ -246,10 +249,11 @@ impl PubSubChannel {
         is_new
     }
 
-    /// Handles the answer to [`PubSubChannel::verify`]; returns whether the server counted
-    /// correctly.
+    /// Handles the answer to [`PubSubChannel::verify`]. Returns whether the server reported the
+    /// expected numbers of subscribers.
     pub(super) fn is_counted(&mut self, now: Timestamp, answer: &Answer) -> bool {
-        // Subscribers of patterns receive the message, too.
+        // Accept more than one receiver, since clients that subscribe to patterns get the message
+        // too.
         let is_right = matches!(answer, Answer::Array(counts)
             if matches!(counts[..], [Answer::Int(1..), Answer::Int(0)]));
         self.counted = is_right.then_some(now);
@@ -261,9 +265,9 @@ impl PubSubChannel {
         self.counted.is_some() && self.receives
     }
 
-    /// Whether the test message has still not arrived, `delay` after the server confirmed it. Call
-    /// this once a later command is answered: servers send the message before the answer to its
-    /// command, or right after it.
+    /// Whether the test message is still missing, `delay` after the server said that it had
+    /// published it. Call this only after a later command is answered, since the message may arrive
+    /// just after the answer to the test script.
     pub(super) fn is_mute(&self, now: Timestamp, delay: Duration) -> bool {
         !self.receives && self.counted.is_some_and(|sent| now.since(sent) >= delay)
     }
@@ -301,13 +305,14 @@ impl PubSubChannel {
 pub(super) const VERIFY: &str = "local n = redis.call('PUBSUB', 'NUMSUB', ARGV[1] .. ':nobody') \
                      return {redis.call('PUBLISH', ARGV[1], ''), n[2]}";
 
-/// A variant of `VERIFY` that names every pub/sub command of our scripts, for a service that
-/// inspects a script's text.
+/// A variant of `VERIFY` that also mentions `SPUBLISH`, without running it. A service that refuses
+/// our scripts for the pub/sub commands in their text then refuses this test too.
 pub(super) const VERIFY_ALL_MESSAGES: &str = "if false then redis.pcall('SPUBLISH', ARGV[1], '') end \
     local n = redis.call('PUBSUB', 'NUMSUB', ARGV[1] .. ':nobody') \
     return {redis.call('PUBLISH', ARGV[1], ''), n[2]}";
 
-/// The channels of the locks whose releases somebody waits for, on whichever connection.
+/// The channels that announce releases of the locks that callers wait for. This set outlives
+/// connections, so that a new one can subscribe again.
 #[derive(Debug, Default)]
 pub(super) struct LockChannels {
     wanted: BTreeSet<Channel>,
@@ -346,8 +351,8 @@ impl LockChannels {
     }
 }
 
-/// Writes a harmless command that the server must confirm: `UNSUBSCRIBE` from a channel without a
-/// subscription, which it returns. Waiters need the permission for that command anyway.
+/// Writes a harmless heartbeat that the server must confirm: `UNSUBSCRIBE` from a channel that is
+/// not subscribed. Returns that channel. Waiters need the permission for this command anyway.
 pub(super) fn check(out: &mut BytesMut) -> Channel {
     let channel = Channel::nobody();
     resp::encode(out, &[b"UNSUBSCRIBE", channel.as_bytes()]);

@@ -1,12 +1,12 @@
 //! What a link has learned about its server: the optional features, found out by trying them, and
 //! how well the connections have worked.
 //!
-//! Permissions, memory and the server behind an address all change, so **bad news expires**: after
-//! [`LIFETIME`], or after [`RETRY_PAUSE`] if the error was retryable. The link's next request or
-//! heartbeat then tries the refused features again, so an idle client sends nothing.
+//! Permissions, memory and the server behind an address all change, so **a refusal is forgotten**
+//! after [`LIFETIME`], or after [`RETRY_PAUSE`] if the error was retryable. The refused features
+//! are tried again only with the link's next request or heartbeat, so an idle client sends nothing.
 //!
-//! Only the news that an address has shards is permanent, and the node keeps that (`Sharding`):
-//! forgetting it could send a batch to a server that does not have its locks.
+//! One fact is permanent, and is kept by the node in `Sharding`: that an address has shards.
+//! Forgetting it could send a batch to a server that does not have its locks.
 
 use std::{mem, rc::Rc, time::Duration};
 
@@ -144,8 +144,8 @@ impl ServerFacts {
         self.had_resp3 = true;
     }
 
-    /// Whether to replace a connection that has used RESP2 for this long. Only a new connection can
-    /// try `HELLO` again, which is not worth it at a server that has never accepted it.
+    /// Whether to replace a RESP2 connection of this `age`, so that a new one can try RESP3 again.
+    /// That is done only if an earlier connection to this server has used RESP3.
     pub(super) fn should_retry_resp3(&self, age: Duration) -> bool {
         self.had_resp3 && age >= LIFETIME
     }
@@ -244,8 +244,8 @@ impl ServerFacts {
         self.refused_form = Some((form, error_text));
     }
 
-    /// If the server has refused the script command other than `form`, returns that error text and
-    /// forgets the refusal, so that the next request tries that command again.
+    /// `form` is `EVAL` or `EVALSHA`. If the server has refused the other of the two, returns that
+    /// refusal's error text and forgets it, so that the next request tries that command again.
     pub(super) fn take_refusal_of_other(&mut self, form: Form) -> Option<String> {
         self.refused_form.take_if(|(refused, _)| *refused != form).map(|(_, error_text)| error_text)
     }
@@ -299,9 +299,9 @@ impl ServerFacts {
     }
 }
 
-/// How long a refusal or a connection error is remembered. A server that never offers a feature
-/// refuses a few commands of each active client this often. It is longer than an attempt to
-/// connect, so the error of a lasting outage does not expire.
+/// How long a refusal or a connection error is remembered. An active client retries a missing
+/// feature this often. It is longer than an attempt to connect, so during an outage each error is
+/// replaced before it expires.
 pub(in crate::node::redis) const LIFETIME: Duration = Duration::from_secs(5);
 
 /// The pause before a feature is tried again after a retryable error. It is about the polling

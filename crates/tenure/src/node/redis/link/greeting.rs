@@ -35,8 +35,8 @@ pub(super) struct Accepted {
 /// `INFO` names the server instance and its eviction policy. After a broken connection, `CLIENT KILL
 /// ID` ends the old one on the server, so none of its commands can run later.
 ///
-/// If a server refuses `HELLO`, the next connection uses RESP2. This connection first waits for the
-/// answers to everything behind the `HELLO`, so that no outcome stays unknown.
+/// If the server refuses a `HELLO` that has commands pipelined after it, the link reconnects to use
+/// RESP2. It first waits for the answers to those commands, so that no outcome stays unknown.
 #[derive(Debug)]
 pub(super) struct Greeting {
     server: Server,
@@ -90,8 +90,8 @@ impl Greeting {
             wrong_kind: None,
             peer: None,
             info: ServerInfo::default(),
-            // A sent op that times out ends the connection. After a TLS handshake there is little
-            // time left for the reply, so an op with a short limit might never succeed.
+            // Do not pipeline with TLS. Its handshake uses up much of a short time limit, and a
+            // sent op that times out can end the connection, so such an op might never succeed.
             is_eager: opening == Opening::Eager
                 && is_open
                 && old.is_clear(now)
@@ -103,7 +103,7 @@ impl Greeting {
         greeting
     }
 
-    /// Sets whether the server is taken for a node of a cluster until it has said what it is.
+    /// Sets whether to assume that the server is a cluster node until its reply to `HELLO` arrives.
     pub(super) fn expecting(self, expects_cluster: bool) -> Self {
         Self { expects_cluster, ..self }
     }
@@ -116,7 +116,7 @@ impl Greeting {
     fn ask_info(&mut self, out: &mut BytesMut) {
         self.is_info_due = false;
         self.send(Step::Info, &[b"INFO", b"server"], out);
-        // Redis 6 accepts only one section.
+        // Ask separately, since Redis 6 accepts only one section for each `INFO`.
         self.send(Step::Memory, &[b"INFO", b"memory"], out);
     }
 
@@ -162,7 +162,8 @@ impl Greeting {
         }
     }
 
-    /// Whether the server may redirect requests. Without RESP3 it does not say what it is.
+    /// Whether the server may redirect requests, as a cluster node does. Without a reply to
+    /// `HELLO`, its mode is unknown, and `expects_cluster` decides.
     pub(super) fn may_redirect(&self) -> bool {
         self.mode().map_or(self.expects_cluster, |mode| mode == Mode::Cluster)
     }
@@ -223,9 +224,9 @@ impl Greeting {
 
     /// Reads the server instance, and kills earlier connections to the same instance.
     ///
-    /// After a restart, the same client id may belong to another client, which must not be killed.
-    /// In RESP2 the link does not ask for its id, since behind a proxy other clients may share that
-    /// id.
+    /// The instance must match, since after a restart an old client id may belong to another
+    /// client. A RESP2 connection gets no id, and so is never killed: behind a proxy, other clients
+    /// may share its id.
     fn identify(&mut self, reply: &Incoming, old: &mut OldConnections, out: &mut BytesMut) {
         self.info = text(reply).map(ServerInfo::read).unwrap_or_default();
         let Some(instance) = self.info.id.clone() else {

@@ -1,7 +1,8 @@
 //! Recognises a connection that has died while it was idle.
 //!
-//! A NAT or a load balancer forgets an idle connection, above all that of a frozen process. The client
-//! learns of that only from its next request, whose failure then says nothing about the server.
+//! A NAT or a load balancer may drop an idle connection, especially that of a frozen process. The
+//! client finds out only when its next request fails, and that failure does not mean that the
+//! server is unhealthy.
 
 use std::{mem, time::Duration};
 
@@ -26,12 +27,13 @@ impl Idleness {
         self.is_in_doubt = false;
     }
 
-    /// Whether the connection was idle, and has delivered nothing since it is in use again.
+    /// Whether the connection was idle before its latest writes, and nothing has been received
+    /// since.
     pub(super) fn is_in_doubt(&self) -> bool {
         self.is_in_doubt
     }
 }
 
-/// The shortest pause between two writes that counts as idle. A connection that ends sooner after
-/// its last use was not forgotten by a NAT: its server is in trouble.
+/// The shortest pause between two writes that counts as idle. No NAT drops a connection sooner, so
+/// an earlier failure is attributed to the server.
 const MIN_PAUSE: Duration = Duration::from_secs(1);

@@ -26,8 +26,9 @@ impl InFlight {
         self.queue.push_back(expected);
     }
 
-    /// Records that the last request is a release. `needs_answer` is true if only its answer shows
-    /// whether it must be sent again.
+    /// Records that the last request is a release, for `may_be_closed`. `needs_answer` says that
+    /// the server may refuse it, so the connection must stay open for its answer in case it has to
+    /// be resent.
     pub(super) fn mark_release(&mut self, needs_answer: bool) {
         self.needed = self.answered + self.queue.len() - usize::from(!needs_answer);
     }
@@ -48,9 +49,9 @@ impl InFlight {
         Some(expected)
     }
 
-    /// Records the write, begun at `began`, of all commands that have no time yet. The process may
-    /// have been paused during the write, so the requests' time limits count from a new reading of
-    /// `clock`.
+    /// Records `began` as the write time of all commands that have none yet. The requests' time
+    /// limits start from a fresh reading of `clock` instead, since the process may have been frozen
+    /// during the write.
     pub(super) fn record_written(&mut self, began: Timestamp, clock: impl Fn() -> Timestamp) {
         if self.written.len() == self.queue.len() {
             return;
@@ -113,9 +114,9 @@ impl InFlight {
 
     /// Whether the server still executes all written releases if the connection is closed now.
     ///
-    /// A server that fails to send an answer to a closed connection discards its unread input. So
-    /// everything before the last release must have been answered, other releases too. So must
-    /// that release itself, if it may have to be sent again.
+    /// If a server fails to send an answer to a closed connection, it discards the commands that it
+    /// has not read yet. So every command before the last release must have been answered. The
+    /// release itself must be answered only if it may have to be resent.
     pub(super) fn may_be_closed(&self) -> bool {
         self.answered >= self.needed
     }

@@ -54,8 +54,9 @@ impl Listener {
         self.subscriptions.set(self.pubsub.channel(), true, &mut self.out);
     }
 
-    /// Logs in with new credentials. A subscribed connection may not do so, hence it unsubscribes
-    /// for that time. The server reads the three commands at once, so no message is missed.
+    /// Logs in with new credentials. A subscribed RESP2 connection cannot send `AUTH`, so this
+    /// unsubscribes first, and subscribes again afterwards. The commands leave in one write, so the
+    /// server normally runs them without a gap.
     fn log_in_again(&mut self) {
         let Some(handshake) = &self.handshake else { return };
         resp::encode(&mut self.out, &[b"UNSUBSCRIBE"]);
@@ -63,14 +64,14 @@ impl Listener {
         self.subscriptions.repeat(&mut self.out);
     }
 
-    /// The channel for notifications, once it is subscribed. The server would take a waiter with an
-    /// unsubscribed channel for dead.
+    /// Returns the channel for notifications, or `None` until its subscription is confirmed. The
+    /// server would treat a waiter whose channel has no subscriber as dead.
     pub(super) fn channel(&self) -> Option<Channel> {
         self.subscribed.map(|_| self.pubsub.channel().clone())
     }
 
-    /// Whether the connection worked for a while, so that its end does not mean that the server
-    /// refuses it.
+    /// Whether the subscription has worked for at least `SETTLED`. If the connection ends sooner,
+    /// the server is assumed to refuse it.
     fn has_lasted(&self, now: Timestamp) -> bool {
         self.subscribed.is_some_and(|since| now.since(since) >= SETTLED)
     }
@@ -164,7 +165,8 @@ impl OpenLink<'_> {
             self.link.notify(Notice::Released(channel.into()));
         }
         match listener.pubsub.receive(self.now, &fields) {
-            // After a new login, the server may have sent messages while nobody was subscribed.
+            // This is the resubscription after a new login. Messages may have been published in the
+            // gap, so have the waiters ask again.
             ChannelMessage::Subscribed if listener.subscribed.is_some() => {
                 self.link.notify(Notice::MessagesLost);
             }
@@ -181,7 +183,8 @@ impl OpenLink<'_> {
     pub(in crate::node::redis) fn end_listening(&mut self) {
         let listener = self.session.notifications.listener.take();
         if listener.is_some_and(|listener| listener.has_lasted(self.now)) {
-            // The next waiter opens a new second connection.
+            // The connection had worked, so have the next one subscribe to the same channels. Wake
+            // the waiters, whose next request opens it.
             self.link.lock_channels.repeat();
             self.link.notify(Notice::MessagesLost);
         } else {

@@ -4,8 +4,8 @@
 //! socket's code gives it the server's messages, and takes the bytes to send ([`OpenLink`]). The
 //! time comes as an argument, so `tests.rs` needs nothing but bytes.
 //!
-//! The ops of each lock are written in the order of the commands, and those queued together leave
-//! in one write.
+//! The ops of each lock are written in the order in which the link got them. Ops that are queued
+//! together leave in one write.
 //!
 //! This file dispatches commands and replies. Each other file has one subject, with its private
 //! state and the methods of [`OpenLink`] that use that state.
@@ -91,8 +91,8 @@ pub(super) enum LinkCommand {
     KeepChannels(BTreeSet<Channel>),
     /// Try the features that were not used yet, with a key that the user may access.
     Probe(Option<LockKey>),
-    /// The server has refused `EVALSHA` on a connection for guarded calls, at this time and with
-    /// this error text.
+    /// Avoid `EVALSHA` for a while: the server has refused it on a connection for guarded calls, at
+    /// this time and with this error text.
     AvoidSha1(Timestamp, String),
     /// Fail the unsent requests, except those that the next connection can still serve.
     FailUnsent(NodeError),
@@ -102,8 +102,8 @@ pub(super) enum LinkCommand {
     HangUp,
 }
 
-/// What a link tells its node. Each request that went in comes out again, unless its caller has
-/// gone or the node has taken it back.
+/// What a link tells its node. Every request given to the link is returned in one of these events,
+/// unless its caller has gone or the node has taken it back.
 #[derive(Debug)]
 pub(super) enum LinkEvent {
     Answered(Request, Reply),
@@ -121,14 +121,15 @@ pub(super) enum LinkEvent {
     Notice(Notice),
 }
 
-/// News for those who wait at a link, or watch keys there.
+/// An event for the waiters and key watches that depend on a link.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Notice {
     /// A request has gone out with this queue entry, for the waiter with this lock token.
     Placed(Token, Entry),
     /// The server has sent a message to a waiter.
     Notified(Notification),
-    /// The waiter with this token must ask the server what has become of it.
+    /// The waiter with this lock token must ask the server again, since a notification may not
+    /// reach it.
     WakeWaiter(Box<str>),
     /// Messages on this channel will not arrive.
     ChannelLost(Channel),
@@ -187,7 +188,8 @@ impl Link {
             }
             LinkCommand::MeasureBacklog(key) => state.measurements.wanted = Some(key),
             LinkCommand::Track(key) => {
-                // Without a connection there is nothing to do: a new one asks for all keys again.
+                // Without a connection there is nothing to do, since a new connection tracks all
+                // watched keys again.
                 if let Some(session) = &mut self.session {
                     session.tracking.add(key);
                 }
@@ -275,7 +277,8 @@ impl Link {
         };
         self.session = None;
         self.state.was_interrupted |= !matches!(end, ConnectionEnd::Reopen);
-        // The waiters try again, which also opens the next connection.
+        // Wake the waiters, since notifications may be lost. Their new requests also open the next
+        // connection.
         self.state.notify(Notice::MessagesLost);
         self.state.notify(Notice::StatusChanged);
         end
@@ -345,7 +348,7 @@ struct LinkState {
     old: OldConnections,
     facts: ServerFacts,
     rtt: Rtt,
-    /// When this process last resumed after being stopped or starved.
+    /// When this process last resumed after being frozen or starved of CPU time.
     resumed: Timestamp,
     measurements: Measurements,
     /// Whether an earlier connection has ended, or an attempt to connect has failed.
@@ -393,7 +396,8 @@ impl LinkState {
 struct Session {
     /// Commands that the socket has not taken yet.
     out: BytesMut,
-    /// Whether the operating system has all that the socket has taken.
+    /// Whether all bytes that the socket has taken have reached the operating system, and none
+    /// remain in a TLS buffer.
     is_flushed: bool,
     greeting: Greeting,
     /// When the server accepted the connection.
@@ -461,13 +465,13 @@ enum Expected {
     Listeners(Channel),
     /// `ASKING`, before a request that follows an `ASK`.
     Asking,
-    /// `WAIT`, after a batch.
+    /// The `WAIT` that follows a batch of ops, and counts the replicas that have them.
     Acknowledgement,
     /// A command that tracks keys.
     Tracking(TrackingCommand),
 }
 
-/// A link with its connection, at one moment.
+/// A link together with its current connection and the current time, borrowed for one step.
 pub(super) struct OpenLink<'a> {
     now: Timestamp,
     link: &'a mut LinkState,
@@ -520,8 +524,9 @@ impl<'a> OpenLink<'a> {
         Ok(())
     }
 
-    /// Fails if the server has refused the connection. If it has refused only `HELLO`, or was
-    /// demoted, the requests in flight are answered first.
+    /// Fails if the server has refused the connection, or has been demoted to a replica. After a
+    /// demotion, or a refusal of `HELLO` alone, it fails only once the requests in flight are
+    /// answered.
     pub(super) fn check_not_refused(&self) -> Result<(), NodeError> {
         let Session { greeting, in_flight, .. } = &*self.session;
         if let Some(demotion) = self.session.replication.demotion()
@@ -562,9 +567,9 @@ impl<'a> OpenLink<'a> {
         self.session.in_flight.requests().find_map(|request| request.op.first_key()).cloned()
     }
 
-    /// Sends a command whose answer shows that the connection still works, and leads to a primary.
-    /// A cluster node is not asked for its role, since it announces a demotion itself. With RESP2,
-    /// the second connection has the heartbeat.
+    /// Sends a command whose answer shows that the connection still works. Outside a cluster, the
+    /// command also checks that the server is still a primary; a cluster node announces a demotion
+    /// itself. With RESP2, `check_listener` sends the heartbeat instead.
     pub(super) fn send_heartbeat(&mut self) {
         self.retry_refused();
         if self.is_cluster() {
@@ -585,7 +590,7 @@ impl<'a> OpenLink<'a> {
         }
     }
 
-    /// Tells the node that the server is silent, so another one may be about to replace it.
+    /// Tells the node that the server is silent, so that the node checks for a failover.
     pub(super) fn report_silence(&mut self) {
         self.link.emit(LinkEvent::TopologyInDoubt);
     }
@@ -636,8 +641,8 @@ impl<'a> OpenLink<'a> {
         let other_way = handshake.other_way(&error);
         let opening = match other_way {
             Some(opening) => opening,
-            // If the address still leads to a replica, a request pipelined after `HELLO` would have
-            // an unknown outcome.
+            // After a demotion, send `HELLO` alone first. The address may still lead to the
+            // replica, where a pipelined request would have an unknown outcome.
             None if self.session.replication.demotion().is_some() => Opening::Careful,
             None if handshake.hello().is_some() => Opening::Eager,
             None => Opening::Careful,
@@ -646,7 +651,8 @@ impl<'a> OpenLink<'a> {
         if !self.session.in_flight.is_empty() {
             self.link.old.add(self.now, self.session.greeting.peer());
         }
-        // After timeouts, the server itself may hang.
+        // Resend the requests if the connection seems to have died while it was idle. Repeated
+        // timeouts rule that out, since the server itself may then be hanging.
         let is_dead = matches!(error.kind(), NodeErrorKind::Disconnected | NodeErrorKind::TimedOut)
             && !self.session.time_outs.are_too_many();
         if is_dead && self.is_accepted() && self.session.idleness.is_in_doubt() {
@@ -711,7 +717,7 @@ impl<'a> OpenLink<'a> {
         if self.is_cluster() { Some(Slot::of(key?.as_bytes())) } else { None }
     }
 
-    /// Records that this process was stopped or starved until this time.
+    /// Records that this process was frozen, or starved of CPU time, until `end`.
     pub(super) const fn record_pause(&mut self, end: Timestamp) {
         self.link.resumed = end;
     }
@@ -746,7 +752,9 @@ impl<'a> OpenLink<'a> {
             return Ok(());
         }
         if let Some(refusal) = greeting.final_refusal() {
-            // A replica answers the requests, too, but its answers cannot be trusted.
+            // The connection cannot be used, for example because the server is a replica. The
+            // server may still answer the pipelined requests, but those answers cannot be trusted,
+            // so end the connection.
             return Err(refusal.clone());
         }
         if greeting.refusal().is_some() {
@@ -784,7 +792,7 @@ impl<'a> OpenLink<'a> {
             Expected::PubSub(command) => return self.handle_pubsub_reply(command, &incoming),
             Expected::Listeners(channel) => self.handle_listener_count(channel, &incoming),
             Expected::Measurement(key) => self.handle_measurement(key, &incoming),
-            // If `ASKING` is refused, so is the request that follows it.
+            // Ignore this reply: if `ASKING` is refused, so is the request that follows it.
             Expected::Asking => {}
         }
         Ok(())

@@ -1,10 +1,12 @@
 //! Notifications: the channels over which waiters learn of their turns, and of releases.
 //!
-//! A client that never waits pays for no channel. Once a caller is in a queue, one script verifies
-//! that the server delivers messages and counts only real subscribers. If the first acquisition of
-//! a connection has to wait, it does that itself. Until then, notifications are assumed to work. If
-//! the check fails, waiters poll with growing, jittered pauses of up to 375 ms, and never later
-//! than the end of the lease that they read. They join the queue again once a later check has passed.
+//! A client that never waits subscribes to no channel. Once a caller is in a queue, one script
+//! checks that the server delivers messages and reports subscribers correctly. If a connection's
+//! first acquisition has to wait, its own script does that check. Until then, notifications are
+//! assumed to work.
+//!
+//! If the check fails, waiters poll with growing, jittered pauses of up to 375 ms, and at the
+//! latest when the holder's lease ends. They join the queue again once a later check has passed.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -117,7 +119,9 @@ impl OpenLink<'_> {
     /// Records that the server has queued a waiter.
     pub(super) fn handle_queued(&mut self, key: &LockKey, token: &Token, waiter_info: &WaiterInfo) {
         self.session.notifications.queued_for = Some(key.clone());
-        // The slot came to this server between the subscription and the script.
+        // The waiter's channel is gone if the slot arrived at this server between the subscription,
+        // which was refused, and the script. No notification could reach the waiter, so wake it to
+        // ask again.
         if self.session.notifications.listener.is_none()
             && self.is_cluster()
             && self
@@ -132,8 +136,9 @@ impl OpenLink<'_> {
     }
 
     pub(super) fn verify_for_new_waiter(&mut self) {
-        // This runs at the next write, and not at the reply, since the acquisition's own test
-        // message may follow its reply.
+        // Test notifications at the next write, and not as soon as the waiter is queued. The
+        // acquisition's script may have sent a test message itself, which can arrive after its
+        // reply.
         if let Some(key) = self.session.notifications.queued_for.take() {
             self.verify(Some(&key));
             self.session.notifications.last_queued_for = Some(key);
@@ -152,7 +157,7 @@ impl OpenLink<'_> {
             listener.pubsub.reset();
         }
         let key = self.link.queue.iter().find_map(|request| request.op.first_key());
-        // A proxy may hang up on a script without a key.
+        // Skip the test if no key is at hand, since a proxy may hang up on a script without a key.
         let Some(key) = key.or_else(|| self.session.scripts.permitted()).cloned() else { return };
         if !self.probe_notifications(Some(&key)) {
             self.link.probe = Some(Some(key));
@@ -227,7 +232,8 @@ impl OpenLink<'_> {
     }
 
     pub(super) fn request_sweep(&mut self) {
-        // The channel that is being tried has no waiter yet.
+        // Do not sweep while notifications are being tested again: the test's channel has no
+        // waiter, and would be dropped.
         if self.link.facts.notifications() == Feature::Retrying {
             return;
         }
@@ -238,7 +244,9 @@ impl OpenLink<'_> {
 
     /// Handles the news that the server is a node of a cluster.
     pub(super) fn move_waiters_to_slots(&mut self) {
-        // Waiters that were sent before this was known need the channels of their slots.
+        // Waiters that were sent before the server was known to be a cluster node use the
+        // connection's own channel. Wake them, so that they ask again with the channels of their
+        // slots.
         if self
             .session
             .notifications
@@ -273,12 +281,14 @@ impl OpenLink<'_> {
         }
         match command {
             PubSubCommand::Subscribed(channel) => {
-                // A service may accept only the channels of slots.
+                // Give up notifications, unless a cluster node has refused only the connection's
+                // own channel: a service may accept only the channels of slots.
                 if !self.is_cluster() || Channel::slot_of(channel.as_bytes()).is_some() {
                     self.give_up_notifications();
                 }
             }
-            // After other refusals, the classic subscription serves alone.
+            // If the slot is not served here, drop its channel. After any other refusal of
+            // `SSUBSCRIBE`, keep the channel and rely on its classic subscription.
             PubSubCommand::ShardSubscribed(channel) => {
                 if is_of_slot {
                     let Session { notifications, out, in_flight, .. } = &mut *self.session;
@@ -292,7 +302,8 @@ impl OpenLink<'_> {
                     self.session.in_flight.put_back(Expected::PubSub(rest));
                 }
             }
-            // The slot is not served here now, which proves nothing. The next waiter checks again.
+            // The test failed only because the slot is not served here, so ignore it. The next
+            // waiter tests again.
             PubSubCommand::Proof(_) if is_of_slot => {}
             PubSubCommand::Proof(channel) => self.handle_proof(channel.as_ref(), incoming),
             // If the subscription is refused, there are no notifications, and waiters poll.
@@ -319,13 +330,13 @@ impl OpenLink<'_> {
                 self.session.notifications.listener.as_mut().map(|listener| &mut listener.pubsub)
             }
         };
-        // The channel was given up meanwhile, and its successor is checked anew.
+        // If the channel was dropped meanwhile, ignore the result. A new channel gets its own test.
         let Some(pubsub) = pubsub else { return };
         if !pubsub.is_counted(self.now, answer) {
             if self.session.notifications.listener.is_some() {
-                // Have the next acquisition check the server's role: the second connection may have
-                // reached a new primary. Polls write nothing, so the demoted one would go on
-                // answering them.
+                // The second connection may have reached a new primary, while this one leads to the
+                // demoted one. Polls write nothing, and so would not notice. Have the next
+                // acquisition check the server's role.
                 self.session.scripts.check_again();
             }
             self.give_up_notifications();
@@ -388,7 +399,8 @@ impl OpenLink<'_> {
         }
     }
 
-    /// Gives up notifications if the test message has not arrived before a later answer.
+    /// Gives up notifications if the test message is overdue. On a single connection, it is overdue
+    /// once a later command has been answered.
     pub(in crate::node::redis) fn check_test_message(&mut self) {
         if !self.link.facts.notifications().is_untested() {
             return;
@@ -408,7 +420,7 @@ impl OpenLink<'_> {
         }
     }
 
-    /// Records that the server notifies waiters, unless that was refuted before.
+    /// Records that notifications work, unless they are already marked as unavailable.
     fn confirm_notifications(&mut self) {
         if self.link.facts.notifications().is_untested() {
             self.link.facts.set_notifications(&self.link.server.name, Feature::Verified);

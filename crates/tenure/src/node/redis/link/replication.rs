@@ -1,10 +1,11 @@
-//! Replies that count only once the server has confirmed its role, or replicas have the write.
+//! Holds back replies until the server has confirmed that it is still a primary, or until replicas
+//! have the write.
 //!
-//! `WAIT` covers only the writes of its own connection, and delays everything behind it. So one
-//! batch is under way at a time, with one `WAIT` behind it.
+//! `WAIT` covers only the writes of its own connection, and delays all later commands there. So a
+//! link that uses it sends one batch of requests at a time, followed by one `WAIT`.
 //!
-//! With `?replicas=N`, each primary has such a second link, for renewals, records of runs and
-//! receipts of commits. Every grant is renewed over it before its caller gets the lock.
+//! With `?replicas=N`, each primary has a second link for this. It carries renewals, records of
+//! runs and receipts of commits. Every grant is renewed over it before its caller gets the lock.
 
 use std::{mem, time::Duration};
 
@@ -23,7 +24,7 @@ use crate::{
     },
 };
 
-/// The replies of one connection that do not count yet.
+/// The replies that one connection holds back until a role check or `WAIT` has confirmed them.
 #[derive(Debug, Default)]
 pub(super) struct Replication {
     unacknowledged: Unacknowledged,
@@ -67,10 +68,11 @@ impl OpenLink<'_> {
     }
 
     /// Asks whether the server is still a primary. A demoted one keeps its connections, and with
-    /// `replica-read-only no` it accepts renewals that the new primary never sees. In a cluster it
-    /// redirects them.
+    /// `replica-read-only no` it accepts renewals that the new primary never sees. A cluster node
+    /// is not asked, since it redirects renewals after a demotion.
     ///
-    /// The question follows the renewals, since `FAILOVER` holds them back until the demotion.
+    /// The question must be sent after the renewals, since `FAILOVER` can delay them until the
+    /// server is demoted.
     pub(super) fn ask_role(&mut self) {
         if self.session.greeting.has_resp3() && !self.is_cluster() {
             resp::encode(&mut self.session.out, &[b"HELLO", b"3"]);
@@ -108,8 +110,9 @@ impl OpenLink<'_> {
         let replies = self.session.replication.unacknowledged.take();
         if let Err(error) = read(answer, &self.link.server) {
             let requests = replies.into_iter().map(|(mut request, _)| {
-                // A record has been written on the primary all the same. A renewal's longer TTL
-                // there is of no consequence.
+                // Mark a run's record as possibly written, since the primary has it although the
+                // replicas may not. A renewal needs no such mark: a longer TTL on the primary is
+                // harmless.
                 request.route.may_have_run |= matches!(request.op, Op::WriteRecord(_));
                 request
             });
@@ -152,7 +155,8 @@ impl OpenLink<'_> {
     }
 }
 
-/// Whether an op counts only once replicas have acknowledged it.
+/// Whether an op succeeds only once replicas have acknowledged it, if the address has
+/// `?replicas=N`.
 pub(in crate::node::redis) const fn needs_acknowledgement(op: &Op) -> bool {
     matches!(op, Op::Renew(_) | Op::WriteRecord(_) | Op::TouchReceipt(_))
 }
@@ -172,7 +176,8 @@ impl Unacknowledged {
 
     /// Writes `WAIT` after a batch whose first caller gives up after `time_left`.
     fn wait(&mut self, replicas: u32, time_left: Duration, out: &mut BytesMut) {
-        // The server may overrun the limit by 100 ms, and the caller should learn the reason.
+        // Use only half of the time left, since the server may overrun the timeout by 100 ms. The
+        // caller then learns that replicas are missing, instead of just timing out.
         let limit = (time_left / 2).clamp(MIN_LIMIT, MAX_LIMIT);
         let replicas = replicas.to_string();
         let ms = limit.as_millis().to_string();

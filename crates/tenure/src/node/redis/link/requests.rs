@@ -28,7 +28,8 @@ use crate::{
 pub(super) struct Scripts {
     /// The SHA-1 of each script that was sent as text.
     loaded: Vec<&'static str>,
-    /// A lock for which the user has shown all permissions that a lease needs later.
+    /// A lock for which a script has verified that the user has all the permissions that a lease
+    /// needs. `None` makes the next acquisition check them.
     permitted: Option<LockKey>,
 }
 
@@ -42,8 +43,8 @@ impl Scripts {
     }
 
     /// Chooses a script's command: `EVAL` the first time, and `EVALSHA` afterwards, unless the
-    /// server refuses one of them. If the first use were `EVALSHA`, a server without the script
-    /// would answer the resent request after later ones.
+    /// server refuses one of them. Starting with `EVALSHA` could cause `NOSCRIPT`, and the resent
+    /// request would then run after later ones.
     fn head(&mut self, script: &Script, facts: &ServerFacts) -> (Form, [&'static str; 2]) {
         let is_loaded = self.loaded.contains(&script.sha1);
         let form = match facts.refused_form() {
@@ -139,7 +140,8 @@ impl OpenLink<'_> {
         let is_release = matches!(request.op, Op::Release { .. });
         self.session.in_flight.push(Expected::Op { request, form, proves_rights });
         if is_release {
-            // The server may have evicted the script, or given the slot away.
+            // The release must be resent if the server has evicted the script or redirects it.
+            // Where that is possible, the program must not exit before the answer.
             let needs_answer = form == Form::Sha1 || self.session.greeting.may_redirect();
             self.session.in_flight.mark_release(needs_answer);
         }
@@ -175,7 +177,8 @@ impl OpenLink<'_> {
         Ok(())
     }
 
-    /// Sends the script once more in another form, if that may avoid the error.
+    /// Handles an error reply to a script. Resends the script if another form may avoid the error:
+    /// as text, by its SHA-1, or without publishing messages.
     fn handle_script_error(
         &mut self,
         request: Request,
@@ -190,13 +193,15 @@ impl OpenLink<'_> {
             }
             return Ok(());
         }
-        // A service checked the script before it ran, so nothing was applied.
+        // The service refuses scripts that publish messages. It does so before running them, so it
+        // is safe to resend the variant that does not publish.
         if self.refuses_messages(&request, &error_text) && self.link.facts.lose_messages() {
             self.give_up_notifications();
             self.send_again(request);
             return Ok(());
         }
-        // If the other form was refused too, the op fails, and the next one starts over.
+        // If the server refuses `EVAL` or `EVALSHA`, resend with the other one. If it has refused
+        // both, the op fails, and the next op tries them afresh.
         if fault::refuses(&error_text, form.command())
             && self.link.facts.take_refusal_of_other(form).is_none()
         {
@@ -221,7 +226,8 @@ impl OpenLink<'_> {
             return if is_outdated { Err(error.remedied_by(Remedy::Reconnect)) } else { Ok(()) };
         }
         if self.link.purpose.is_vote && error.kind() == NodeErrorKind::NoPermission {
-            // Check the permissions again, or this server may vote for leases that it cannot renew.
+            // Have the next acquisition check the permissions again. Otherwise this member of the
+            // quorum could grant leases that it then refuses to renew.
             self.session.scripts.check_again();
         }
         if fault::is_cross_slot(error_text) {
@@ -239,8 +245,8 @@ impl OpenLink<'_> {
         matches!(redirection, Redirection::Moved(_, owner) if self.link.server.address.is_at(owner))
     }
 
-    /// Fails refused requests, unless their server was demoted. Its address may lead to the new
-    /// primary by now, so the next connection sends them again, once.
+    /// Fails refused requests, unless the error shows that the server is now a replica. Its address
+    /// may already lead to the new primary, so in that case the next connection resends them, once.
     pub(super) fn fail_or_resend(
         &mut self,
         requests: impl IntoIterator<Item = Request>,
@@ -289,7 +295,9 @@ impl OpenLink<'_> {
         if let Some(demotion) = self.session.replication.demotion()
             && !request.accepts_replica()
         {
-            // A replica's answer proves nothing, and a writable one may have carried the op out.
+            // The server was demoted, so its answer cannot be trusted. Resend the request if it
+            // only found the lock held. Otherwise fail it as possibly applied, since a writable
+            // replica may have run it.
             let error = demotion.clone();
             return match reply {
                 Reply::Held(_) => self.resend_to_primary(request, error),
@@ -303,8 +311,8 @@ impl OpenLink<'_> {
                 request.route.slot_channel = SlotChannel::Needed;
                 return self.link.queue.push_back(request);
             }
-            // The first copy of this repeated release may have freed the lock, so the reply is no
-            // evidence of a lost lease.
+            // The first copy of this resent release may have freed the lock. So report an unknown
+            // outcome, and not a lost lease.
             (Reply::Released(Released { release: Release::Free | Release::Other(_), .. }), _)
                 if request.route.is_repeated =>
             {
@@ -337,7 +345,8 @@ impl OpenLink<'_> {
         fault::refuses_messages(error_text, &[token.as_bytes(), key.as_bytes(), user.as_bytes()])
     }
 
-    /// Queues an op again whose script the server did not run, and sends that script as text.
+    /// Requeues an op that the server has refused, if it is still wanted. Also forgets which
+    /// scripts the server has, so that they are sent as text where that is permitted.
     fn send_again(&mut self, request: Request) {
         self.session.scripts.forget();
         if self.is_still_wanted(&request) {
@@ -367,14 +376,15 @@ impl OpenLink<'_> {
         Ok(())
     }
 
-    /// Queues again, once, the unanswered requests of a connection that had died while it was idle.
-    /// Each may have run all the same, so an attempt fails instead: the engine undoes it before
-    /// repeating it.
+    /// Handles the unanswered requests of a connection that died while it was idle. They may have
+    /// run, so only those that can safely run twice are queued again, once. An acquisition fails
+    /// instead, so that the engine undoes it before trying again.
     pub(super) fn repeat_requests(&mut self, error: &NodeError) {
         let error = error.clone().maybe_applied();
         self.fail_unconfirmed(&error);
         let requests = self.session.in_flight.take_requests();
-        // The engine must learn of a failed undo, which then needs a tombstone.
+        // If an acquisition is unanswered, fail the releases instead of resending them. One may be
+        // its undo, which the engine must then repeat with a tombstone.
         let has_attempts = requests.iter().any(Request::needs_undo);
         let mut again = VecDeque::new();
         for mut request in requests {
@@ -397,7 +407,8 @@ impl OpenLink<'_> {
     /// Fails all unanswered requests, except those that the next connection can still serve. If
     /// that connection opens at once (`is_reopened`), all repeatable requests are queued again.
     pub(super) fn give_up_requests(&mut self, error: &NodeError, is_reopened: bool) {
-        // A server that demands a password carries out nothing before a login.
+        // Treat the requests as possibly applied, unless the server demanded a password: it runs
+        // nothing before a login.
         let is_refused = error.kind() == NodeErrorKind::PasswordMissing && !self.is_accepted();
         let error = if is_refused { error.clone() } else { error.clone().maybe_applied() };
         self.fail_unconfirmed(&error);

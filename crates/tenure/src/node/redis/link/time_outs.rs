@@ -1,10 +1,10 @@
 //! When timeouts end a connection.
 //!
-//! Ending a connection fails all its requests, and a timeout may only show that its caller had
-//! little time. So the connection stays while a caller with a longer time limit waits on it, until
-//! that limit ends too. It also stays while its requests may merely wait in the server's backlog,
-//! where those of a new connection would wait behind them. `connection/silence.rs` replaces a dead
-//! connection sooner, if the server answers a new one.
+//! Ending a connection fails all its requests, and a timeout may only mean that one caller had a
+//! short time limit. So the connection stays open while a caller with a longer limit still waits on
+//! it. It also stays open while its requests may just be in a slow server's backlog, since a new
+//! connection would be no faster. `connection/silence.rs` replaces a dead connection sooner, if the
+//! server answers a new one.
 
 use std::time::Duration;
 
@@ -54,6 +54,6 @@ impl OpenLink<'_> {
 /// script.
 const MAX_IN_A_ROW: u32 = 2;
 
-/// The longest silence that a backlog can excuse. It bounds the requests that pile up on the
-/// connection to a hung server.
+/// The longest silence that is still attributed to a slow server's backlog. After that, timeouts
+/// end the connection, which bounds the requests that pile up at a hung server.
 const MAX_SILENCE: Duration = Duration::from_secs(30);

@@ -1,11 +1,12 @@
 //! Key tracking: the server reports when another client changes a key.
 //!
-//! It uses `CLIENT TRACKING` in opt-in mode, and one `EXISTS` after each batch of renewals. It does
-//! without `NOLOOP`, with which Dragonfly tracks nothing.
+//! It uses `CLIENT TRACKING` in opt-in mode. A change ends a key's tracking, so an `EXISTS` after
+//! each batch of renewals starts it again. `NOLOOP` is not used, since Dragonfly tracks nothing
+//! with it.
 //!
-//! A server's `OK` does not prove that it reports anything. A holder renews in any case, but the head
-//! of a queue stops polling. So for the first such waiter, the connection changes a key of its own,
-//! and expects the report.
+//! A server may accept the command and still report nothing. That is harmless for a holder, which
+//! renews anyway, but the first waiter in a queue stops polling and relies on the reports. So for
+//! the first such waiter, the connection changes a test key, and checks that this is reported.
 
 use std::{collections::BTreeSet, iter, mem};
 
@@ -25,8 +26,8 @@ use crate::{
 pub(super) struct Tracking {
     /// Whether the server was asked to enable tracking.
     is_enabled: bool,
-    /// Whether the server has accepted `CLIENT TRACKING`, but has yet to answer the
-    /// `CLIENT CACHING` after it, which decides.
+    /// Whether the server has accepted `CLIENT TRACKING`, but has yet to answer the following
+    /// `CLIENT CACHING`. Tracking works only if it accepts both.
     is_half_accepted: bool,
     /// Whether the server has refused a tracking command, and so may not track all watched keys.
     is_incomplete: bool,
@@ -54,8 +55,8 @@ impl Tracking {
 
     pub(super) fn request_test(&mut self, lock: &LockKey) {
         if matches!(self.test, Test::NotNeeded) {
-            // Use a receipt's key, since its name is reserved, permitted by the lock's ACL, and in
-            // the lock's slot.
+            // Use the name of a receipt as the test key, since that name is reserved for tenure,
+            // permitted by the lock's ACL, and in the lock's slot.
             self.test = Test::Due(wire::receipt_key(lock, 0));
         }
     }
@@ -69,19 +70,20 @@ pub(super) enum TrackingCommand {
     TrackNext,
     /// Reads the value of a key.
     Read(LockKey),
-    /// Counts keys that were just renewed.
+    /// An `EXISTS` on keys that were just renewed, which makes the server track them again.
     Count(Vec<LockKey>),
     /// One of the three commands that read, write and finally delete the test's key.
     Test { is_last: bool },
 }
 
 impl OpenLink<'_> {
-    /// Tracks the wanted keys until they change.
+    /// Reads each key that is waiting to be tracked, and has the server report its next change.
     pub(super) fn track_keys(&mut self) {
         self.send_test();
         for key in mem::take(&mut self.session.tracking.wanted) {
             if !self.is_reading(&key) && self.track_next() {
-                // A foreign value may have 512 MiB, so only its beginning is read.
+                // Read only the beginning, since a value that another program has written may be as
+                // large as 512 MiB.
                 resp::encode(&mut self.session.out, &[b"GETRANGE", key.as_bytes(), b"0", b"255"]);
                 self.expect_tracking(TrackingCommand::Read(key));
             }
@@ -117,17 +119,17 @@ impl OpenLink<'_> {
         }
     }
 
-    /// Whether a read of this key is pending. Its answer will be newer than any message already
-    /// received.
+    /// Whether a read of this key is pending. If so, no further read is needed, since its answer
+    /// will reflect every change reported so far.
     fn is_reading(&self, key: &LockKey) -> bool {
         self.session.in_flight.iter().any(|expected| {
             matches!(expected, Expected::Tracking(TrackingCommand::Read(read)) if read == key)
         })
     }
 
-    /// Continues to track keys that this connection has just renewed, since a server stops when a
-    /// key changes. One command is enough for all: they very likely still have the values that the
-    /// renewal found.
+    /// Has the server track these keys again, since their renewal has changed them, which ends the
+    /// tracking. One `EXISTS` for all is enough, since they very likely still have the values that
+    /// the renewal found.
     pub(super) fn track_renewed(&mut self, keys: Vec<LockKey>) {
         if keys.is_empty() || !self.track_next() {
             return;
@@ -140,8 +142,8 @@ impl OpenLink<'_> {
 
     /// Has the server track what the next command reads. Returns whether it can.
     ///
-    /// No other keys are tracked. If scripts tracked theirs, each change of a queue would be
-    /// reported.
+    /// Tracking is opt-in so that the keys which scripts read are not tracked. Otherwise every
+    /// change of a lock's queue would be reported.
     fn track_next(&mut self) -> bool {
         if !self.link.facts.tracking().is_usable() {
             return false;
@@ -157,8 +159,9 @@ impl OpenLink<'_> {
         self.expect_tracking(TrackingCommand::TrackNext);
     }
 
-    /// Enables tracking, unless that was done, and opts in for the next command, since a server may
-    /// refuse only the opt-in. Returns whether it sent these commands.
+    /// Enables tracking, unless that was done or the connection lacks RESP3. Also sends
+    /// `CLIENT CACHING YES`, since a server may accept tracking but refuse that opt-in. Returns
+    /// whether it sent these commands.
     pub(super) fn enable_tracking(&mut self) -> bool {
         if self.session.tracking.is_enabled || !self.session.greeting.has_resp3() {
             return false;
@@ -195,7 +198,8 @@ impl OpenLink<'_> {
     fn handle_change(&mut self, key: &[u8]) {
         match &self.session.tracking.test {
             Test::Sent(own) if own == key => self.session.tracking.test = Test::Passed,
-            // A server with several threads may report a change after later answers.
+            // The report came late, as it may from a server with several threads. So the test has
+            // passed after all, and tracking is used again.
             Test::Failed(own) if own == key => {
                 self.session.tracking.test = Test::Passed;
                 self.set_tracking(Feature::Verified);
@@ -207,8 +211,8 @@ impl OpenLink<'_> {
     }
 
     /// Whether the oldest pending renewal changes this key. If so, a reported change can be
-    /// ignored: the renewal's answer shows any other change, and the `EXISTS` after it continues
-    /// the tracking.
+    /// ignored: the renewal's answer shows whether another client changed the key, and the `EXISTS`
+    /// after it tracks the key again.
     fn is_renewing(&self, key: &[u8]) -> bool {
         let renewed = self.session.in_flight.iter().find_map(|expected| match expected {
             Expected::Tracking(TrackingCommand::Count(keys)) => Some(keys),

@@ -17,7 +17,8 @@ use crate::{
 };
 
 impl RedisNode {
-    /// Makes one attempt, and corrects the route for the next one.
+    /// Sends a guarded call once to the server that has its lock. If that fails, updates the
+    /// routing, so that the caller's next attempt can reach the right server.
     pub(super) async fn route_data(
         self: Rc<Self>,
         mut attempt: DataAttempt,
@@ -29,8 +30,9 @@ impl RedisNode {
             let error = self.held_back.last_error().unwrap_or_else(|| self.why_unrouted());
             return Ok(DataReply::NotSent(error));
         };
-        // Omit `WAIT` if the server may be a proxy. A proxy may resend a script by itself, and
-        // `WAIT` would then follow no write.
+        // Omit `WAIT` if the server may be a proxy, since a proxy may resend the script unnoticed.
+        // The second copy finds the commit's receipt and writes nothing, so `WAIT` could succeed
+        // although no replica has the commit.
         if !self.context.is_cluster() && link.seems_standalone() != Some(true) {
             attempt.replicas = 0;
         }
@@ -65,8 +67,8 @@ impl RedisNode {
     }
 }
 
-/// Sends the script by its SHA-1, or else as text. The link remembers a refusal of `EVALSHA`, since
-/// it has the same server and login.
+/// Sends the script by its SHA-1, and falls back to its text. A refusal of `EVALSHA` is recorded in
+/// the link, which has the same server and login as the data connections.
 async fn send(link: &LinkHandle, attempt: DataAttempt) -> Result<DataReply, NodeError> {
     if attempt.needs_new_connection {
         link.data.replace_connections();

@@ -23,7 +23,9 @@ use crate::{
 impl RedisNode {
     pub(super) fn handle_event(self: &Rc<Self>, link: &Rc<LinkHandle>, event: LinkEvent) {
         match event {
-            // A replaced primary may go on granting and renewing, which proves nothing.
+            // The lock has moved to another server since this request was routed. A replaced
+            // primary may go on granting and renewing, so discard its answer, and resend the
+            // request to the new owner.
             LinkEvent::Answered(mut request, _)
                 if request.needs_owner() && !self.is_owner(link.id, &request) =>
             {
@@ -47,7 +49,8 @@ impl RedisNode {
             LinkEvent::Redirected(request, to, error) => self.redirect(request, to, error),
             LinkEvent::TopologyInDoubt => self.refresh_topology(),
             LinkEvent::Reconnected => {
-                // The address may lead to another server by now.
+                // Close the connections for guarded calls, since the address may lead to another
+                // server by now.
                 self.links.abort_data_beside(link.id);
                 if !link.read(Link::is_acknowledged) {
                     self.report_reconnection(link.id);
@@ -55,7 +58,7 @@ impl RedisNode {
             }
             LinkEvent::ClusterFound => {
                 self.context.learn_cluster();
-                // The other nodes must be known before this one fails.
+                // Read the slot map now, so that the other nodes are known if this one fails.
                 if !self.is_following.get() {
                     self.refresh_topology();
                 }
@@ -99,7 +102,8 @@ impl RedisNode {
         if let Redirection::Moved(slot, owner) = &redirection {
             self.table.correct(*slot, owner.clone(), error.node().into());
         }
-        // The slot has moved, even if the node could not say where.
+        // The slot has moved, even if the reply does not say where. Make the error retryable, and
+        // refresh the slot map.
         if error.kind() == NodeErrorKind::WrongNode {
             error = error.remedied_by(Remedy::Wait);
             self.refresh_topology();

@@ -64,8 +64,9 @@ impl Links {
         self.open.borrow().values().cloned().collect()
     }
 
-    /// Closes the connections for guarded calls to this link's server. They belong to the link that
-    /// does not wait for replicas, which may be idle while the other one renews.
+    /// Closes the connections for guarded calls to the server of link `id`. A server may have two
+    /// links, and these connections belong to the one that does not wait for replicas. That link
+    /// may be idle, so either link's `id` is accepted.
     pub(super) fn abort_data_beside(&self, id: LinkId) {
         let links = self.open.borrow();
         if let Some(((link_target, _), _)) = links.iter().find(|(_, link)| link.id == id)
@@ -86,7 +87,8 @@ impl Links {
             link.command(LinkCommand::Retire);
             link.data.abort();
             task::spawn(hang_up_later(Rc::clone(link)));
-            // The user's address may only be another name of a primary.
+            // Report each primary once. Leave out the user's address, which may just be another
+            // name for a primary that is still in use.
             if !is_acknowledged && *link_target != LinkTarget::Address {
                 names.push(Arc::clone(&link.server.name));
             }

@@ -3,13 +3,13 @@
 //! It sends each request over the link to the server that has the request's lock. A link never
 //! changes its server: when a lock moves, its requests take another link.
 //!
-//! The `RoutingTable` says which server has a lock, by the findings of the `Directory`. Any failure or silence
-//! of a link makes the directory ask again.
+//! The `RoutingTable` says which server has a lock, from the topology that the `Directory` reports.
+//! Any failure or silence of a link makes the directory refresh it.
 //!
 //! * `MOVED`: the node corrects the slot, reads the map, and sends the request to the owner, at
 //!   most five times. If it names the link's own address, the link connects anew first.
-//! * `ASK` or `TRYAGAIN` to a renewal: the node declares only the lock's key. After `ASK`, this one
-//!   request goes to the target.
+//! * `ASK` or `TRYAGAIN` to a renewal: the node resends it with only the lock's key, without the
+//!   fence key. After `ASK`, this one request goes to the target of the migration.
 //! * `ASK` or `TRYAGAIN` to another op: the node repeats it at the owner after 5 to 250 ms, within
 //!   its time limit.
 //! * A lock has a new owner: the node sends unsent requests there and wakes the lock's waiters. Its
@@ -78,7 +78,7 @@ pub(in crate::node) struct RedisNode {
     next_request_id: Cell<u64>,
     links: Links,
     /// The stand-in for the link to a server that is not known yet. It is always the same object,
-    /// since the engine counts undos by link.
+    /// since the engine tells links apart by identity when it counts their open undos.
     no_link: Rc<dyn Link>,
     table: RoutingTable,
     held_back: HeldBack,
@@ -248,14 +248,17 @@ impl RedisNode {
     /// The error of a request that has timed out before the directory had an answer or an error.
     fn why_unrouted(&self) -> NodeError {
         let server = Server::at(Arc::clone(&self.address));
-        // Sentinels have a login of their own, so the source of credentials has not been asked yet.
+        // In a cluster, the cause may be that no credentials have arrived yet. With sentinels it is
+        // not: they have a login of their own, so the servers' credentials have not been asked for
+        // yet.
         if self.context.is_cluster() {
             return server.why_unconnected();
         }
         server.error(NodeErrorKind::TimedOut)
     }
 
-    /// Has the directory ask where the locks are, if there is anybody to ask.
+    /// Requests a topology refresh, and starts the task that applies the results. Does nothing for
+    /// a single server.
     fn refresh_topology(&self) {
         if matches!(self.address.topology, Topology::Single) && !self.context.is_cluster() {
             return;
@@ -275,8 +278,8 @@ impl RedisNode {
                 Err(error) => self.held_back.fail(error),
             }
             self.learned.notify_waiters();
-            // Follow moved locks here, and not at each `MOVED`, since that examines all waiters and
-            // leases.
+            // Move waiters and leases to their new servers here, once for each refresh. Doing so at
+            // each `MOVED` would cost too much, since it examines all of them.
             if let Some(change) = self.table.take_change() {
                 self.follow_moves(&change);
             }
@@ -284,7 +287,8 @@ impl RedisNode {
         }
     }
 
-    /// Lets requests, waiters and leases follow the locks that have moved.
+    /// Handles a change of the routing table: reroutes unsent requests, wakes the affected waiters,
+    /// retires unneeded links, and tells the engine which locks have moved.
     fn follow_moves(&self, Change { before, after }: &Change) {
         let address = &self.address;
         let has_moved =

@@ -29,7 +29,8 @@ impl Owners {
             Self::Primary(primary) => primary,
             Self::Slots(map) => match (slot.and_then(|slot| map.owner(slot)), &address.topology) {
                 (Some(owner), _) => owner,
-                // Any node names the owner, or says that there is none.
+                // The slot's owner is unknown, so use any node. It redirects the request, or says
+                // that the slot has no owner.
                 (None, Topology::Cluster(seeds)) => {
                     map.nodes().first().or_else(|| seeds.first())?
                 }

@@ -21,8 +21,8 @@ use crate::{
 };
 
 impl RedisNode {
-    /// Runs a link until it is retired. The node handles each event before any other task runs, so
-    /// no caller sees a link that is ahead of its waiters.
+    /// Runs a link until it is retired. Its events are handled before any other task runs, so no
+    /// caller sees a change of the link that its waiters have not been told of.
     pub(super) async fn run_link(self: Rc<Self>, link: Rc<LinkHandle>) {
         let mut connections = pin!(self.keep_connected(&link));
         let mut step = |cx: &mut Context<'_>| {
@@ -85,7 +85,9 @@ impl RedisNode {
             error.is_some_and(|error| !matches!(error.remedy(), Remedy::Wait | Remedy::Reconnect))
         });
         if needs_operator {
-            // Refused logins fill the server's log, and may raise an alarm.
+            // The error needs an operator, so wait for a caller or for `LIFETIME` before
+            // reconnecting. Repeated refused logins would fill the server's log, and may raise an
+            // alarm.
             self.context.timers.timeout_at(clock::now() + LIFETIME, link.until_called()).await;
         }
         if !self.directory.is_in_use() || link.read(Link::is_acknowledged) {

@@ -1,10 +1,13 @@
 //! What becomes of a request that a cluster node has refused.
 //!
-//! While a slot is migrated key by key, a script runs only where all its declared keys are. A
-//! renewal can do with the lock's own key, which is always in one place, so leases survive. All
-//! other ops wait for the end of the migration: with fewer keys, the target would grant a lock that
-//! is held on the source. That includes the renewal of a share, which needs two keys. It also
-//! includes the touch of a receipt, which proves nothing at the target.
+//! While a slot is migrated key by key, a script runs only on a server that has all its declared
+//! keys. A renewal can run with only the lock's key, which is always on one server, so leases
+//! survive.
+//!
+//! All other ops wait for the end of the migration. If an acquisition declared fewer keys, the
+//! target could grant a lock that is still held on the source. The renewal of a share waits because
+//! it needs two keys. The touch of a commit's receipt is not sent to the target either: the
+//! commit's data may still be on the source, which could lose it in a failover.
 
 use std::time::Duration;
 
@@ -28,7 +31,7 @@ pub(super) enum Detour {
 }
 
 /// Decides where a redirected request goes next, and prepares the request for that. `error` is the
-/// node's refusal.
+/// cluster node's refusal.
 pub(super) fn detour(request: &mut Request, redirection: Redirection, error: NodeError) -> Detour {
     if request.has_several_locks() {
         // Fail the batch, so that its sender asks for each lock separately.

@@ -81,7 +81,7 @@ impl RoutingTable {
         }
     }
 
-    /// Records the `MOVED` that `source` has answered.
+    /// Records the slot's new owner from a `MOVED` reply of the server named `source`.
     pub(super) fn correct(&self, slot: Slot, owner: HostPort, source: Arc<str>) {
         self.source.replace(Some(source));
         self.owners.borrow_mut().correct(slot, owner);

@@ -112,7 +112,8 @@ impl Socket {
         self.decoder.next(&mut self.input)
     }
 
-    /// Whether packets may be lost on the way without an error.
+    /// Whether the connection can stop delivering data without an error. False only for a Unix
+    /// socket.
     pub(super) fn may_die_silently(&self) -> bool {
         self.stream.may_die_silently()
     }

@@ -1,8 +1,9 @@
 //! Finds out by a second connection whether a server uses TLS.
 //!
-//! The address may be wrong about TLS, and a Redis server does not say so itself. Without TLS, it
-//! reads the beginning of a handshake as an incomplete command and waits. With TLS, it closes a
-//! connection that sends a command. So the second connection tries the other way.
+//! The address may be wrong about TLS, and a Redis server does not say so itself. A server without
+//! TLS reads the beginning of a handshake as an incomplete command, and waits. A server with TLS
+//! closes a connection that sends a plain command. So a second connection tries plain text if the
+//! first used TLS, and vice versa.
 
 #[cfg(feature = "tls")]
 use std::net::SocketAddr;

@@ -136,7 +136,8 @@ impl Stream {
         }
     }
 
-    /// Whether packets may be lost on the way without an error.
+    /// Whether the connection can stop delivering data without an error. False only for a Unix
+    /// socket.
     pub(super) fn may_die_silently(&self) -> bool {
         match self {
             #[cfg(unix)]
@@ -159,8 +160,8 @@ impl Stream {
     }
 }
 
-/// Whether the server answers a new connection, even if only with an error. `on_accept` is called
-/// before that, once its host has accepted the connection.
+/// Whether the server answers `PING` on a new connection, even if only with an error. Calls
+/// `on_accept` as soon as the host has accepted the connection.
 pub(in crate::node::redis) async fn answers(
     address: &ServerAddress,
     timers: &Rc<Timers>,

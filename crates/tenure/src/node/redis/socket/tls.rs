@@ -59,18 +59,21 @@ pub(super) async fn connect(
         Some(Error::InvalidMessage(InvalidMessage::InvalidContentType)) => return Err(error),
         _ => {}
     }
+    // Try once more without session resumption, since rustls would offer the same session again.
     // Some servers issue sessions and then fail when one is offered, such as Redis with client
-    // certificates and `tls-session-caching no`. rustls would offer the same session again.
+    // certificates and `tls-session-caching no`.
     let Ok(socket) = tcp::connect_to(server).await else { return Err(error) };
     let stream = handshake(socket, &name, without_resumption(&config), timers).await?;
     tls.stop_resuming();
     Ok(stream)
 }
 
-/// The name that the server's certificate must have, and perhaps another one that will do.
+/// Returns the name to verify the server's certificate against, and perhaps a second name to try if
+/// that fails.
 ///
-/// A node that announces a host name must have that. One that announces an IP address may have the
-/// name of the whole service, or that address.
+/// If a cluster or a sentinel announces the server by a host name, the certificate must have that
+/// name. If it announces an IP address, the certificate may have either the name in the user's
+/// address, or that IP address. The setting `server_name` overrides both rules.
 fn names(address: &ServerAddress, tls: &Tls) -> (ServerName<'static>, Option<ServerName<'static>>) {
     let written = tls.server_name.clone();
     if address.origin.is_none() || tls.sets_server_name {
@@ -104,8 +107,8 @@ async fn renew(address: &ServerAddress, tls: &Arc<Tls>, timers: &Rc<Timers>) {
     }
 }
 
-/// The time limit for reloading the certificate files. As with a password file, leases must not end
-/// meanwhile.
+/// The time limit for reloading the certificate files. It is short so that a hung file system does
+/// not delay a reconnection until leases expire.
 const READ_LIMIT: Duration = Duration::from_secs(1);
 
 async fn handshake(
@@ -118,7 +121,8 @@ async fn handshake(
     tokio::select! {
         biased;
         stream = TlsConnector::from(config).connect(name.clone(), socket) => stream,
-        // rustls returns this error if a server answers in plain text.
+        // The probe has found that the server has no TLS. Return the error that rustls gives for a
+        // plain-text answer, so that both cases are reported alike.
         () = probe::until_plain_text(server, timers) => {
             Err(io::Error::other(Error::InvalidMessage(InvalidMessage::InvalidContentType)))
         }

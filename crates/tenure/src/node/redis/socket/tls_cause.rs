@@ -1,7 +1,7 @@
 //! Causes of TLS failures that need a more specific message than that of their error kind.
 
-/// Why TLS failed, more exactly than the kind of the error says. The advice of
-/// the kind would not help, or would name a setting that is already there.
+/// A more specific cause of a TLS failure than its error kind. It is used where the kind's usual
+/// advice would not help, or would recommend a setting that the user already has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum TlsCause {
     /// The CA file in the address lacks the authority that signed the server's certificate.
@@ -14,15 +14,16 @@ pub(super) enum TlsCause {
     Unfit,
     /// The certificate names no host in `subjectAltName`; a common name does not count.
     NoName,
-    /// The address sets a name, and the server has another one.
+    /// The address sets `server_name`, and the server has a different name.
     OtherName,
-    /// The server serves several names, and not that of the host.
+    /// The server does not recognize the host name that the client sent in the TLS handshake (SNI).
     UnknownName,
     /// The program's configuration lacks a client certificate.
     NoneInProgram,
-    /// The address has no client certificate, which may be the reason.
+    /// The handshake failed, possibly because the address gives no client certificate.
     MaybeNone,
-    /// The program's configuration has no client certificate, which may be the reason.
+    /// The handshake failed, possibly because the program's TLS configuration has no client
+    /// certificate.
     MaybeNoneInProgram,
 }
 

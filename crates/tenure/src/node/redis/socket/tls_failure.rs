@@ -1,4 +1,4 @@
-//! What a failure of TLS means, and what helps with the settings that the address already has.
+//! Explains TLS failures, with advice that takes the address's TLS settings into account.
 
 use std::io;
 
@@ -47,8 +47,9 @@ pub(super) fn explain(
         )),
         None => explained.with_source(error),
     };
-    // Client and server are not given their new certificates at the same moment. Waiters and
-    // releases must outlast that, while a wrong setting fails at once.
+    // If this server has worked before, certificates may be being rotated, which does not reach
+    // client and server at the same moment. Make the error retryable, so that waiters and releases
+    // outlast that. A wrong setting still fails at once.
     let may_be_rotation = has_worked && !matches!(kind, Kind::NoTls | Kind::TlsRefused);
     Ok(if may_be_rotation { explained.remedied_by(Remedy::NewCredentials) } else { explained })
 }
@@ -77,7 +78,8 @@ fn classify(error: &Error, tls: &Tls) -> Option<(Kind, Option<Cause>)> {
             (false, true) => (Kind::ClientCertificateMissing, Some(Cause::NoneInProgram)),
             (false, false) => (Kind::ClientCertificateMissing, None),
         },
-        // The server knows another authority by the same name.
+        // The server could not verify the client certificate's signature: it trusts a different
+        // authority with the same name.
         Error::AlertReceived(Alert::DecryptError) if shows_certificate => {
             (Kind::ClientCertificateRefused, None)
         }
@@ -85,7 +87,8 @@ fn classify(error: &Error, tls: &Tls) -> Option<(Kind, Option<Cause>)> {
             let cause = if tls.sets_server_name { Cause::OtherName } else { Cause::UnknownName };
             (Kind::TlsRefused, Some(cause))
         }
-        // With TLS 1.2, this is also how a server asks for a client certificate.
+        // With TLS 1.2, a server also sends this alert if it requires a client certificate and gets
+        // none.
         Error::AlertReceived(Alert::HandshakeFailure) if !shows_certificate => {
             let cause = if is_of_program { Cause::MaybeNoneInProgram } else { Cause::MaybeNone };
             (Kind::TlsRefused, Some(cause))
@@ -115,7 +118,8 @@ fn of_certificate(reason: &CertificateError, tls: &Tls) -> (Kind, Option<Cause>)
         Reason::NotValidForName | Reason::NotValidForNameContext { .. } => {
             (Kind::CertificateNameMismatch, tls.sets_server_name.then_some(Cause::OtherName))
         }
-        // A bad signature is that of another authority with the name of a trusted one.
+        // `BadSignature` also means an unknown issuer: one that has the same name as a trusted
+        // authority.
         Reason::UnknownIssuer
         | Reason::BadSignature
         | Reason::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => match tls.trust() {

@@ -6,12 +6,14 @@ use tenure_core::Timestamp;
 
 use super::limits::FORGET_AFTER;
 
-/// The ids of a cluster's nodes or of a group's sentinels, each with the time of its last mention.
+/// The ids of a cluster's nodes, or of a primary's sentinels, each with the time at which a server
+/// last named it.
 #[derive(Clone, Debug, Default)]
 pub(in crate::node::redis) struct KnownIds(BTreeMap<String, Timestamp>);
 
 impl KnownIds {
-    /// Adds the ids that a trusted source has named, and forgets those that none names any longer.
+    /// Adds the ids that a trusted node or sentinel has named, and forgets those that were last
+    /// named `FORGET_AFTER` ago or earlier.
     pub(super) fn learn<'a>(&mut self, now: Timestamp, ids: impl Iterator<Item = &'a str>) {
         self.0.extend(ids.map(|id| (id.to_owned(), now)));
         self.0.retain(|_, named_at| now.since(*named_at) < FORGET_AFTER);

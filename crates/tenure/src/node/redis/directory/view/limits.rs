@@ -8,32 +8,33 @@ pub(super) const IDLE_INTERVAL: Duration = Duration::from_secs(10);
 /// A client without a lease or a waiter is idle once its last request is this old.
 pub(super) const IDLE_AFTER: Duration = Duration::from_secs(1);
 
-/// How long after its last request an idle client still follows a failover that it hears of. The
-/// new primary may lack the client's last releases, which the engine keeps for as long, and then
-/// repeats.
+/// How long after its last request an idle client still refreshes the topology when it hears of a
+/// failover. The new primary may lack the client's last releases, so the engine keeps them for this
+/// long, and resends them after a failover.
 pub(super) const AFTERMATH: Duration = Duration::from_secs(60);
 
 /// The least time between two topology refreshes, however many requests fail.
 pub(super) const MIN_INTERVAL: Duration = Duration::from_millis(100);
 
-/// How long the view waits for an answer before it also tries another source or connection. A
-/// healthy source nearby answers within this time.
+/// How long a topology refresh waits for an answer before it also tries another server or
+/// connection. A healthy server nearby answers within this time.
 pub(super) const HEAD_START: Duration = Duration::from_millis(100);
 
-/// How long a round waits for the other sources once enough agree, since one of them may have newer
-/// information.
+/// How long a topology refresh waits for the remaining servers once enough agree, since one of them
+/// may have newer information.
 pub(super) const GRACE: Duration = Duration::from_millis(50);
 
-/// How long a round waits after its first answer for others to confirm it. The first request to a
-/// server has a limit of at least 500 ms.
+/// How long a topology refresh waits after its first answer for other servers to confirm it. This
+/// is less than the time limit of the first request to a server, which is at least 500 ms.
 pub(super) const ROUND_TIMEOUT: Duration = Duration::from_millis(400);
 
-/// The longest time that requests wait for a topology refresh while no source answers. It is half
-/// of their usual time limit.
+/// The longest time that requests wait for a topology refresh while no cluster node or sentinel
+/// answers. It is half of a request's usual time limit.
 pub(super) const MAX_HOLD: Duration = Duration::from_secs(1);
 
-/// The view forgets a server that no source has named for this long.
+/// A discovered server is forgotten once no cluster node or sentinel has named it for this long.
 pub(super) const FORGET_AFTER: Duration = Duration::from_secs(600);
 
-/// The fewest sources among which a majority can outvote a stale one.
+/// How many cluster nodes a topology refresh normally asks. Three is the fewest among which a
+/// majority can outvote a stale one.
 pub(super) const PANEL: usize = 3;

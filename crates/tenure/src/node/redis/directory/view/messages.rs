@@ -74,8 +74,9 @@ pub(in crate::node::redis) enum Reply {
     Peers(Peers),
 }
 
-/// How far a cluster node's map can be trusted; greater is better. The state comes first, since a
-/// replica that is cut off raises its epoch with each election that it loses.
+/// A cluster node's state and epoch, ordered so that a greater value means a more trustworthy slot
+/// map. `is_ok` is compared first, since a replica that is cut off raises its epoch with each
+/// election that it loses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::node::redis) struct Standing {
     pub(in crate::node::redis) is_ok: bool,

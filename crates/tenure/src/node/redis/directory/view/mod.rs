@@ -1,16 +1,17 @@
-//! The view of the topology: which sources to ask, whom to believe, and when to ask again.
+//! The client's view of the topology. It decides which *sources* (cluster nodes or sentinels) to
+//! ask where the primaries are, which to believe, and when to ask again.
 //!
 //! It is a state machine without I/O or a clock. Its driver passes it events and the time, and
-//! carries out the [`Action`]s that it returns. This file decides when to ask; `cluster` and
-//! `sentinels` decide whom to ask in a *round*, and whom to believe.
+//! carries out the [`Action`]s that it returns. A *round* is one topology refresh. This file
+//! decides when a round begins; `cluster` and `sentinels` decide whom it asks and believes.
 //!
-//! * While the client holds, waits or sends requests, a round begins at a fixed interval, and soon
-//!   after each failure.
+//! * While the client holds a lock, waits for one or sends requests, a round begins at a fixed
+//!   interval, and soon after each failure.
 //! * An idle client begins no rounds. It sends one request in ten seconds, only to learn of new
 //!   sources before the old ones are gone. News of a failover wakes it only in the first minute
 //!   after its last request.
-//! * So an idle client may sleep through a failover, after which the old primary still takes writes.
-//!   Its next requests therefore wait for a round.
+//! * So an idle client may miss a failover, after which the old primary still takes writes. Its
+//!   next requests therefore wait for a round, for at most `MAX_HOLD`.
 
 mod cluster;
 mod known_ids;
@@ -49,7 +50,8 @@ pub(super) struct View {
     last_round: Option<Timestamp>,
     /// The reason to begin the next round early, if there is one.
     wanted: Option<Reason>,
-    /// While requests wait for a round to confirm `latest`, the time at which they stop waiting.
+    /// When requests stop waiting for a topology refresh, and are routed by `latest` anyway. `None`
+    /// if requests need not wait.
     hold_until: Option<Timestamp>,
     latest: Option<Finding>,
 }
@@ -59,8 +61,8 @@ enum Phase {
     Active,
     Idle {
         next_question: Timestamp,
-        /// Whether the last idle request opened a connection, in which case the next one asks a
-        /// question.
+        /// Whether the last idle interval was used to open a connection, in which case the next one
+        /// is used to ask about the topology.
         has_just_connected: bool,
     },
 }
@@ -109,8 +111,8 @@ impl View {
         true
     }
 
-    /// Makes a round begin at once. If there is an earlier finding, requests wait until the round
-    /// ends.
+    /// Makes a topology refresh begin at once. If a topology is already known, it may be stale, so
+    /// requests wait for the refresh, up to a limit.
     fn wake(&mut self, now: Timestamp) {
         self.phase = Phase::Active;
         self.last_round = None;
@@ -136,27 +138,29 @@ impl View {
         match self.phase {
             Phase::Idle { .. } => true,
             Phase::Active if self.rules.is_in_round() => false,
-            // A process that was stopped may get a request before its overdue timer fires.
+            // If the next refresh is long overdue, the process was frozen and may have missed a
+            // failover. A request can arrive before the overdue timer fires, so check the clock.
             Phase::Active => self
                 .last_round
                 .is_some_and(|last_round| now > last_round + self.rules.interval() + IDLE_AFTER),
         }
     }
 
-    /// Whether requests must wait for the next report.
+    /// Whether requests must wait for the result of a topology refresh.
     pub(super) const fn holds_requests(&self) -> bool {
         self.hold_until.is_some()
     }
 
-    /// Asks for an early round, because a request has failed or was redirected.
+    /// Asks for an early topology refresh, because a request has failed or was redirected.
     pub(super) fn refresh(&mut self) {
-        // If requests already wait for a round, its result will be recent enough.
+        // If requests already wait for a refresh, its result will be recent enough, so no further
+        // one is needed.
         if !self.holds_requests() {
             self.want_round(Reason::Failure);
         }
     }
 
-    /// Asks for a new finding, although nothing has failed.
+    /// Asks for an early topology refresh, although nothing has failed.
     pub(super) fn read_again(&mut self) {
         self.want_round(Reason::Routine);
     }
@@ -177,8 +181,9 @@ impl View {
             }
             Event::Closed => {
                 self.sources.record_closed(source);
-                // All servers may be replaced within one interval, so the view looks for successors
-                // now. A source that hangs up after each answer must not keep it asking.
+                // A closed connection may mean that the servers are being replaced, and all could
+                // be gone by the next regular refresh. So refresh now, unless this server was just
+                // asked: one that hangs up after each answer would cause endless refreshes.
                 if !self.sources.was_asked_within(now, source, MIN_INTERVAL) {
                     self.want_round(Reason::Routine);
                 }
@@ -276,9 +281,9 @@ impl View {
         self.phase = Phase::Idle { next_question, has_just_connected: to_connect.is_some() };
     }
 
-    /// Advances the round, and returns what to report to the node, if anything. Waiting requests
-    /// get the last finding if there is no new one: the primary may well work while its sources do
-    /// not.
+    /// Advances the topology refresh, and returns what to report to the node, if anything. If
+    /// requests have waited and the refresh gives nothing new in time, repeats the last finding:
+    /// the primary may work although the servers that were asked do not.
     fn judge(&mut self, now: Timestamp) -> Option<Result<Finding, NodeError>> {
         if self.rules.is_in_round() {
             self.last_round = Some(now);

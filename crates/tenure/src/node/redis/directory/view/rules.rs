@@ -21,7 +21,7 @@ pub(super) enum Reason {
     Confirmation,
 }
 
-/// How a round ends, or what an answer outside of one has changed.
+/// The outcome of a topology refresh, or of an answer that arrived between two refreshes.
 #[derive(Debug)]
 pub(super) enum Verdict {
     Found(Finding),
@@ -31,10 +31,12 @@ pub(super) enum Verdict {
 }
 
 pub(super) trait Rules {
-    /// The time between two rounds while the client is in use and nothing fails.
+    /// The current time between two topology refreshes of a client that is in use, unless an early
+    /// one is requested.
     fn interval(&self) -> Duration;
 
-    /// The one command by which an idle client learns of new sources.
+    /// The question that an idle client asks periodically, to learn of new cluster nodes or
+    /// sentinels.
     fn idle_question(&self) -> Question;
 
     fn begin_round(&mut self, now: Timestamp, reason: Reason, sources: &mut Sources);
@@ -45,7 +47,7 @@ pub(super) trait Rules {
     /// When the round stops waiting for the slower sources.
     fn deadline(&self, sources: &Sources) -> Option<Timestamp>;
 
-    /// Whether an answer outside of a round calls for another one.
+    /// Whether an answer that arrived after the last topology refresh calls for another refresh.
     fn wants_round(&self) -> bool {
         false
     }
@@ -65,7 +67,8 @@ pub(super) trait Rules {
     fn required_proof(&self, server: Option<&HostPort>, sources: &Sources) -> Option<Proof>;
 }
 
-/// How long after its first answer a round waits for the sources that have not answered.
+/// How long after its first answer a topology refresh waits for the servers that have not answered.
+/// `is_agreed` says that enough of them already agree.
 pub(super) fn wait_for_others(is_agreed: bool, sources: &Sources) -> Duration {
     let is_any_awaited = sources.awaited().next().is_some();
     if is_any_awaited {

@@ -9,7 +9,8 @@ use super::{
     messages::{Action, Ask, Question, Source},
 };
 
-/// The listed sources, which the view never forgets, and those that it has discovered.
+/// The cluster nodes or sentinels that can be asked about the topology: those listed in the user's
+/// address, which are never forgotten, and those discovered since.
 #[derive(Debug)]
 pub(super) struct Sources {
     states: BTreeMap<Source, State>,
@@ -27,9 +28,10 @@ struct State {
     asked_at: Option<Timestamp>,
     /// Whether the source's last question has failed.
     has_failed: bool,
-    /// Whether the source's last answer disagreed with the one that the view follows.
+    /// Whether this server's last answer came from another deployment, or had a slot map that
+    /// differs from the adopted one.
     dissents: bool,
-    /// When a trusted source last named this server.
+    /// When a trusted cluster node or sentinel last named this server.
     named_at: Timestamp,
     first_named_at: Timestamp,
 }
@@ -98,7 +100,8 @@ impl Sources {
         self.states.values().any(|state| state.is_pending)
     }
 
-    /// The sources whose answer is worth waiting for. One that has failed before probably hangs.
+    /// Returns the servers whose pending answer is worth waiting for. A server whose previous
+    /// question failed is left out, since it probably hangs.
     pub(super) fn awaited(&self) -> impl Iterator<Item = &Source> {
         let awaited = self.states.iter().filter(|(_, it)| it.is_pending && !it.has_failed);
         awaited.map(|(source, _)| source)
@@ -121,13 +124,15 @@ impl Sources {
         sources.into_iter().map(|(source, _)| source.clone()).collect()
     }
 
-    /// Records that a trusted source has named a server.
+    /// Records that a trusted cluster node or sentinel has named `server`, and adds `server` if it
+    /// is new.
     pub(super) fn learn(&mut self, now: Timestamp, server: &HostPort) {
         let new = || State { first_named_at: now, ..State::default() };
         self.states.entry(self.at(server)).or_insert_with(new).named_at = now;
     }
 
-    /// Forgets the servers that trusted sources have stopped naming.
+    /// Forgets the discovered servers that no trusted node or sentinel has named for
+    /// `FORGET_AFTER`.
     pub(super) fn forget_unnamed(&mut self, now: Timestamp) {
         self.forget_named_before(now.before(FORGET_AFTER));
     }
@@ -157,9 +162,9 @@ impl Sources {
         self.send(now, source, Ask { question, reconnect_after: None });
     }
 
-    /// Like [`Self::ask`], for when requests wait for the answer. If a quiet connection is slow, a
-    /// new one is tried too: a firewall may have forgotten the old one, and the requests would time
-    /// out before the question does.
+    /// Like [`Self::ask`], for when requests wait for the answer. If the connection has been idle
+    /// and does not answer quickly, a new one is tried too. A firewall may have dropped the idle
+    /// one, and the requests would time out before the question does.
     pub(super) fn ask_urgently(&mut self, now: Timestamp, source: &Source, question: Question) {
         let is_quiet = !self.was_asked_within(now, source, IDLE_AFTER);
         self.send(now, source, Ask { question, reconnect_after: is_quiet.then_some(HEAD_START) });
@@ -192,15 +197,15 @@ impl Sources {
         }
     }
 
-    /// Keeps the connections to the best [`PANEL`] sources only.
+    /// Closes idle connections, except to the first [`PANEL`] servers in the order of `in_order`.
     pub(super) fn close_surplus(&mut self) {
         let mut connected = self.in_order();
         connected.retain(|source| self.is_connected(source) && !self.is_pending(source));
         connected.iter().skip(PANEL).for_each(|source| self.close(source));
     }
 
-    /// Returns the source that an idle client should connect to next, if any, so that it still has
-    /// one when those that it asks are gone.
+    /// Returns the server to which an idle client should open another connection, if any. A spare
+    /// connection lets it go on asking when its current server is gone.
     pub(super) fn next_to_connect(&self, now: Timestamp) -> Option<Source> {
         if self.states.values().filter(|state| state.is_connected).count() >= IDLE_CONNECTIONS {
             return None;
@@ -252,8 +257,8 @@ impl Sources {
     }
 }
 
-/// An idle client opens another connection only while it has fewer than this. With one to spare, it
-/// can spend its few requests on questions.
+/// The number of connections to cluster nodes or sentinels that an idle client aims for: one in
+/// use, and one spare. Opening more would use up the few requests that it sends.
 const IDLE_CONNECTIONS: usize = 2;
 
 /// How long an idle client waits before it retries a source that has failed or disagreed, since it

@@ -27,11 +27,11 @@ pub(in crate::node::redis) struct Decoder {
     kept: usize,
     /// Whether the decoder reads a cluster's slot map, or the answers of a sentinel.
     is_for_directory: bool,
-    /// Whether the decoder reads the keys that `SCAN` returns, which are needed in full, and
-    /// scores.
+    /// Whether the decoder reads keys from `SCAN`, which must not be truncated, and the scores of
+    /// sorted sets, which are kept as text.
     is_for_keys: bool,
-    /// Whether the decoder reads the user's data, and so fails where another decoder would drop
-    /// something.
+    /// Whether the decoder reads the user's data. It then never truncates or skips a value, and
+    /// fails instead.
     is_for_data: bool,
 }
 
@@ -75,8 +75,8 @@ impl Decoder {
         Self { is_for_directory: true, ..Self::default() }
     }
 
-    /// Like [`Decoder::for_directory`], but keeps a page of the longest keys whole, and the text of
-    /// a score.
+    /// Like [`Decoder::for_directory`], but keeps all keys of a `SCAN` reply in full, even the
+    /// longest, and keeps scores as text.
     pub(in crate::node::redis) fn for_keys() -> Self {
         Self { is_for_keys: true, ..Self::for_directory() }
     }
@@ -255,7 +255,8 @@ impl Decoder {
 
     const fn max_elements(&self) -> usize {
         if self.is_for_data {
-            // The script counts 16 bytes for a value, and a nested list counts twice here.
+            // The script charges at least 16 bytes of the size limit for each value. Divide by 8,
+            // since a nested list is counted twice here: as an element and as an aggregate.
             return MAX_OF_DATA / 8;
         }
         if self.is_for_directory { MAX_OF_DIRECTORY } else { MAX_ELEMENTS }
@@ -374,8 +375,8 @@ const MAX_OF_DATA: usize = MAX_DATA_SIZE + 1_024;
 /// slightly deeper.
 const MAX_DEPTH: usize = 8;
 
-/// The most bytes kept of one string, except of the user's data. Channel names contain keys, and
-/// are needed in full.
+/// The most bytes kept of one string, unless it is the user's data. It fits the longest channel
+/// name, which contains a key and is needed in full.
 const KEPT_OF_ONE: usize = LockKey::MAX_BYTES + 64;
 
 /// If the strings of a reply exceed this in total, only `KEPT_OF_EACH` bytes of each further string

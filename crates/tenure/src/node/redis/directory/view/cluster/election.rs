@@ -12,15 +12,16 @@ use crate::node::redis::directory::view::{
 pub(super) struct Vote {
     pub(super) source: Source,
     pub(super) map: SlotMap,
-    /// Groups the votes that agree: within a round, votes of one faction give each slot the same
+    /// An id that is shared by the votes of one topology refresh whose maps give each slot the same
     /// owner.
     pub(super) faction: usize,
     pub(super) standing: Option<Standing>,
     pub(super) was_asked_for_standing: bool,
 }
 
-/// Returns the votes of the cluster that answers at the largest number of the user's seed
-/// addresses. Other nodes do not count, or a large cluster would win with one reused address.
+/// If the votes come from several clusters, returns those of the cluster that answers at the most
+/// of the user's seed addresses. Only seeds are compared. Otherwise a large foreign cluster that
+/// had taken over one seed address would win by its size.
 pub(super) fn cluster_at_most_seeds<'a>(votes: &[&'a Vote], sources: &Sources) -> Vec<&'a Vote> {
     let cluster_of = |vote: &Vote| -> Vec<&'a Vote> {
         votes.iter().copied().filter(|other| !other.map.is_foreign_to(&vote.map)).collect()
@@ -36,8 +37,9 @@ pub(super) fn count_seeds(votes: &[&Vote], sources: &Sources) -> usize {
     votes.iter().filter(|vote| sources.is_listed(&vote.source)).count()
 }
 
-/// Returns the winner among the votes of one cluster: the newest epoch, then the most nodes, then
-/// the map that `is_preferred`. Epochs count only if every faction has reported one.
+/// Picks the slot map to adopt among the votes of one cluster. The best `Standing` (state, then
+/// epoch) wins, then the map that most nodes report, then a complete map, then one that
+/// `is_preferred`. Standings are compared only if there is one for each differing map.
 pub(super) fn winner<'a>(
     votes: &[&'a Vote],
     sources: &Sources,
@@ -57,8 +59,9 @@ pub(super) fn winner<'a>(
     votes.iter().copied().rev().max_by_key(rank)
 }
 
-/// Counts the nodes behind these votes. No node counts twice, although one may have answered both
-/// under the user's name for it and under its own.
+/// Returns a lower bound on the number of distinct nodes behind these votes. A node may have
+/// answered both at the address that it announces and under the user's name for it, so the two
+/// kinds of address are counted separately.
 pub(super) fn count_nodes<'a>(votes: impl Iterator<Item = &'a Vote>, sources: &Sources) -> usize {
     let (announced, by_other_names): (Vec<_>, Vec<_>) =
         votes.partition(|vote| is_announced(vote, sources));

@@ -1,10 +1,11 @@
 //! Decides which nodes to ask for a cluster's slot map, and which to believe.
 //!
 //! A node that is cut off keeps its old map, and a former primary takes writes until it notices. So
-//! a round asks three nodes. If they disagree, it asks more, and each for its epoch.
+//! each topology refresh (a *round*) asks three nodes. If they disagree, it asks more nodes, and
+//! asks each for its epoch.
 //!
-//! The client knows its cluster by the ids of the nodes, since a dead node's address may go to
-//! another cluster, which would grant locks that are held here.
+//! The client recognizes its cluster by node ids, and not by addresses. A dead node's address may
+//! be reused by another cluster, which would grant locks that are already held in this one.
 
 mod election;
 
@@ -37,8 +38,8 @@ pub(super) struct ClusterRules {
     /// When a request last failed without a new slot map to explain the failure. A failover may be
     /// under way.
     unexplained_failure: Option<Timestamp>,
-    /// Whether a node has returned a map that differs from the adopted one, after the round had
-    /// ended.
+    /// Whether a node has returned a map that differs from the adopted one, after the topology
+    /// refresh had ended. This triggers another refresh.
     has_late_dissent: bool,
     /// Whether a node has refused to show its epoch. `CLUSTER INFO` is optional, and asking again
     /// would only fill the server's `ACL LOG`.
@@ -49,11 +50,13 @@ pub(super) struct ClusterRules {
 struct Round {
     reason: Reason,
     began: Timestamp,
-    /// How many nodes should have answered or be answering.
+    /// How many nodes this refresh wants a slot map from. More nodes are asked until that many have
+    /// answered or are about to.
     size: usize,
     /// When to ask one more node; `None` once two have answered, or there is none left.
     next_widening: Option<Timestamp>,
-    /// Whether nodes disagree, in which case the round asks every node that it may.
+    /// Whether the nodes disagree. The refresh then ignores `size`, and asks every node that
+    /// `may_ask` allows.
     is_disputed: bool,
     /// When the first map of the client's own cluster arrived. `None` until then, and while the
     /// answers suggest that the cluster was replaced.
@@ -63,7 +66,8 @@ struct Round {
     errors: Vec<NodeError>,
 }
 
-/// The votes of a round, by the cluster that they come from.
+/// The slot maps from one topology refresh, split into those of the client's own cluster and those
+/// of another.
 struct Tally<'a> {
     own: Vec<&'a Vote>,
     /// The votes of the foreign cluster that answers at the largest number of seed addresses.
@@ -106,7 +110,8 @@ impl ClusterRules {
             sources.set_dissent(from, true);
             return sources.close(from);
         }
-        // One node alone never changes the map, since it may be the stale one.
+        // This map arrived outside a refresh, so do not adopt it: a single node may be stale. If it
+        // newly differs from the adopted map, request another refresh.
         if self.adopted.is_some() {
             let dissents = !self.is_adopted(&map);
             self.has_late_dissent |= dissents && !sources.dissents(from);
@@ -126,14 +131,17 @@ impl ClusterRules {
         Tally { own, rival: election::cluster_at_most_seeds(&foreign, sources) }
     }
 
-    /// Whether the answers so far say that the cluster was set up anew at the user's seeds.
+    /// Whether the answers so far show that a new cluster has replaced the known one at the user's
+    /// seed addresses.
     fn is_replaced(&self, now: Timestamp, round: &Round, sources: &Sources) -> bool {
         let tally = self.tally(round, sources);
         let seeds = election::count_seeds(&tally.rival, sources);
         if seeds > sources.listed().len() / 2 {
             return seeds > tally.own.len();
         }
-        // Nodes that refuse connections are gone. Silent ones may only be out of reach.
+        // Another cluster answers at no more than half of the seeds, so accept it only if the known
+        // nodes are gone. Nodes that fail quickly, by refusing connections, are gone. Silent ones
+        // may only be out of reach, so give them `GIVE_UP_AFTER`.
         let are_gone =
             now.since(round.began) < ROUND_TIMEOUT || now.since(self.last_contact) > GIVE_UP_AFTER;
         seeds > 0 && tally.own.is_empty() && are_gone
@@ -190,7 +198,8 @@ impl ClusterRules {
     fn conclude(&mut self, now: Timestamp, round: &Round, sources: &mut Sources) -> Verdict {
         let tally = self.tally(round, sources);
         let votes = if self.is_replaced(now, round, sources) { tally.rival } else { tally.own };
-        // In a tie, the adopted map stays unless it has just failed.
+        // In a tie, prefer the adopted map. If a failed request caused this refresh, prefer a
+        // different map instead.
         let has_failed = round.reason == Reason::Failure;
         if has_failed {
             self.unexplained_failure = Some(now);
@@ -220,9 +229,9 @@ impl ClusterRules {
         self.adopted = Some(winner.map.clone());
         self.last_contact = now;
         self.last_error = None;
-        // Requests keep going to the user's address while that is the finding's source. So prefer
-        // it, except after a failure: a node that is cut off has the right map, but refuses every
-        // request.
+        // Choose which agreeing node to report as the map's source. Prefer the user's address,
+        // since requests keep going there while it is the source. Avoid it after a failure: a node
+        // that is cut off may have the right map, but refuses every request.
         let source =
             supporters.into_iter().min_by_key(|it| (**it == Source::Address) == has_failed);
         let source = source.unwrap_or(&winner.source);
@@ -267,8 +276,8 @@ impl Round {
         });
     }
 
-    /// Records a source as asked in this round, since its answer to an earlier round's question
-    /// counts too.
+    /// Adds a node to those asked in this refresh. The node may be answering a question from an
+    /// earlier refresh, and that answer is used too.
     fn note_asked(&mut self, source: &Source) {
         if !self.asked.contains(source) {
             self.asked.push(source.clone());
@@ -292,8 +301,9 @@ impl Round {
         Some(self.first_answer? + wait_for_others(is_agreed, sources))
     }
 
-    /// Whether fewer than two seeds have answered while another is awaited. All agreement so far
-    /// may then come from one foreign node at a seed address, and the nodes that it named.
+    /// Whether fewer than two of the user's seed addresses have answered, while another seed's
+    /// answer is awaited. Agreement means little then: it may all come from one seed that belongs
+    /// to another cluster, and the nodes that this seed named.
     fn lacks_seeds(&self, sources: &Sources) -> bool {
         let answered = self.votes.iter().filter(|vote| sources.is_listed(&vote.source));
         answered.count() < 2 && sources.awaited().any(|source| sources.is_listed(source))
@@ -318,7 +328,7 @@ impl Rules for ClusterRules {
         self.round = Some(Round {
             reason,
             began: now,
-            // The usual nodes may be cut off together, so a failure brings in another one.
+            // After a failure, ask one more node, since the usual ones may all be cut off together.
             size: if reason == Reason::Failure { PANEL + 1 } else { PANEL },
             next_widening: None,
             is_disputed: std::mem::take(&mut self.has_late_dissent),
@@ -368,7 +378,8 @@ impl Rules for ClusterRules {
         round.is_disputed |= round.votes.iter().any(|vote| self.is_foreign(&vote.map));
         self.ask_more(now, &mut round, sources);
         self.ask_for_standings(now, &mut round, sources);
-        // Only the answers of all nodes can show that the cluster is gone.
+        // `first_answer` starts the timeout for slower nodes. Leave it unset while the known
+        // cluster seems gone or replaced, since only the answers of all nodes can confirm that.
         if self.tally(&round, sources).own.is_empty() || self.is_replaced(now, &round, sources) {
             round.first_answer = None;
         } else {
@@ -383,8 +394,9 @@ impl Rules for ClusterRules {
         Some(verdict)
     }
 
-    /// Once a map is adopted, requires a server's slot map to contain a known node id. Even a new
-    /// map may name a reused address, until the cluster has noticed that its node is dead.
+    /// Once a map is adopted, a server must show a known node id in its own slot map before it is
+    /// used. This holds even for an address from a fresh map, since the cluster lists a dead node's
+    /// address until it notices the death.
     fn required_proof(&self, _server: Option<&HostPort>, _sources: &Sources) -> Option<Proof> {
         self.adopted.as_ref()?;
         Some(Proof::NodeOf { ids: self.ids.clone(), is_cluster_alive: self.last_error.is_none() })
@@ -404,15 +416,15 @@ pub(in crate::node::redis::directory) fn of_another_cluster(node: &Arc<str>) -> 
 }
 
 /// The time between routine refreshes of the slot map. A rolling replacement takes longer than this
-/// for each node.
+/// for each node, so the client learns of new nodes before all old ones are gone.
 const INTERVAL: Duration = Duration::from_secs(10);
 
 /// The time between refreshes after a permanent error, such as a missing permission.
 const REFUSED_INTERVAL: Duration = Duration::from_secs(600);
 
-/// The time between refreshes until there is a first map, and after a failure. Requests to a hung
-/// primary fail seconds apart, so a holder that waited for the next failure would find the new
-/// primary too late.
+/// The time between refreshes until there is a first map, and after a failure that no new map has
+/// explained. Requests to a hung primary fail seconds apart, so refreshing only at each failure
+/// would find the new primary too late for a holder.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How long a cluster with the default settings may take to notice that a primary is dead.

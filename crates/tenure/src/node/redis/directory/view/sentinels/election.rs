@@ -36,9 +36,9 @@ impl Vote<'_> {
         self.peers.all().iter().any(|peer| peer.address == *address)
     }
 
-    /// Whether both votes come from the same group of sentinels. That one lists the other's address
-    /// is not enough: sentinels never remove a dead peer, and another group may have reused its
-    /// address.
+    /// Whether both votes come from the same group of sentinels. It is not enough that one sentinel
+    /// lists the other's address: sentinels never remove a dead peer, and another group may have
+    /// reused its address.
     fn is_in_group_with(&self, other: &Self) -> bool {
         matches!(self.peers, Peers::Hidden)
             || matches!(other.peers, Peers::Hidden)
@@ -82,7 +82,8 @@ fn count_peers(votes: &[Vote<'_>]) -> usize {
     votes.iter().map(|vote| vote.peers.all().len()).max().unwrap_or(0)
 }
 
-/// The votes of one group, counted once for each sentinel that answers.
+/// The answers from one group of sentinels, from which the primary is chosen. A sentinel that
+/// answers at two addresses has only one vote.
 pub(super) struct Election<'a> {
     votes: &'a [Vote<'a>],
     sources: &'a Sources,
@@ -121,10 +122,12 @@ impl<'a> Election<'a> {
         self.majority_reports(Health::Down, vote)
     }
 
-    /// Returns the vote to follow. The highest epoch wins, and within it the primary that most
-    /// sentinels name: `SENTINEL MONITOR` resets the epoch, so only their count distinguishes
-    /// reconfigured sentinels from one that was left out. For the same reason, a higher epoch with
-    /// a dead primary yields to a majority.
+    /// Returns the vote whose primary the client should use. The highest epoch wins, and within it
+    /// the primary that most sentinels name.
+    ///
+    /// `SENTINEL MONITOR` resets the epoch, so a sentinel that was left out of a reconfiguration
+    /// may have an equal or higher epoch than the others. So if the winner's primary is down, a
+    /// primary that a majority reports as up wins instead.
     pub(super) fn winner(&self, adopted: Option<&Opinion>) -> Option<Vote<'a>> {
         let rank = |vote: &&Vote<'a>| {
             let opinion = &vote.report.opinion;
@@ -146,10 +149,10 @@ impl<'a> Election<'a> {
         self.count_sentinels(agreeing) >= self.majority
     }
 
-    /// Counts the sentinels behind these votes, none twice, although one may answer both under the
-    /// user's name for it and at the address that it announces. The documented permissions do not
-    /// let a client ask a sentinel for its id, so this takes the larger of two sets whose members
-    /// are certain to differ.
+    /// Returns a lower bound on the number of distinct sentinels behind these votes. One sentinel
+    /// may answer both at the address that it announces and under the user's name for it, and the
+    /// documented permissions do not let a client ask for its id. So this builds two sets, each
+    /// without such duplicates, and counts the larger.
     fn count_sentinels<'v>(&self, votes: impl Iterator<Item = &'v Vote<'v>>) -> usize {
         let votes: Vec<_> = votes.copied().collect();
         let (announced, aliases): (Vec<_>, Vec<_>) =

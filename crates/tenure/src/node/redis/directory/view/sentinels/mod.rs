@@ -1,11 +1,12 @@
 //! Decides which sentinels to ask for the primary, and which to believe.
 //!
-//! After a manual failover, the old primary takes writes and calls itself a primary for ten seconds.
-//! Only the sentinels know better, so each round asks all of them. The client follows each new
-//! answer at once, except in a round that requests wait for.
+//! After a manual failover, the old primary takes writes and calls itself a primary for ten
+//! seconds. Only the sentinels know better, so each topology refresh asks all of them. Normally the
+//! client chooses the primary anew at each answer. If requests are waiting for the refresh, it
+//! collects the answers first.
 //!
-//! The client knows its group by the ids that the sentinels report, since a dead sentinel's address
-//! may go to another group with the same name for its primary.
+//! The client recognizes its group of sentinels by their ids, and not by addresses. A dead
+//! sentinel's address may be reused by another group whose primary has the same name.
 
 mod election;
 
@@ -38,7 +39,7 @@ pub(super) struct SentinelRules {
 
 struct Adopted {
     opinion: Opinion,
-    /// When the client began to follow this primary.
+    /// When the client adopted this primary.
     since: Timestamp,
     run_id: Option<String>,
 }
@@ -55,7 +56,7 @@ struct Member {
 }
 
 struct Round {
-    /// When the first answer that the client could follow arrived.
+    /// When the first usable answer arrived, which starts the timeout for the other sentinels.
     first_answer: Option<Timestamp>,
     is_unanimous: bool,
     /// The sources that have answered or failed.
@@ -63,7 +64,7 @@ struct Round {
     errors: BTreeMap<Source, NodeError>,
 }
 
-/// The group of sentinels whose votes decide which primary the client follows.
+/// The group of sentinels whose votes decide which primary the client uses.
 struct Group<'a> {
     votes: Vec<Vote<'a>>,
     /// Whether this group differs from that of the adopted primary, or no primary is adopted yet.
@@ -71,9 +72,9 @@ struct Group<'a> {
 }
 
 impl SentinelRules {
-    /// Builds the question that asks a sentinel for the primary. It also asks for the peers, which
-    /// identify the sentinel's group: periodically, and whenever the sentinel is untrusted or
-    /// disagrees.
+    /// Builds the question that asks a sentinel for the primary. The sentinel's peers identify its
+    /// group, so the question asks for them too if they are out of date, or if the sentinel is
+    /// untrusted or disagrees with the adopted primary.
     fn question_for(&self, now: Timestamp, source: &Source) -> Question {
         let adopted = self.adopted.as_ref().map(|adopted| &adopted.opinion);
         let knows_peers = self.members.get(source).is_some_and(|member| {
@@ -90,17 +91,17 @@ impl SentinelRules {
             || (run_id.is_some() && run_id == adopted.run_id.as_ref())
     }
 
-    /// Whether a sentinel may have given this answer before the failover that the client has
-    /// followed. Only sentinels that still name another primary when asked again may lead the
-    /// client back to it.
+    /// Whether this report is superseded by the adopted primary, and was requested before the
+    /// client adopted it. Such a report may predate the failover. A sentinel must repeat it when
+    /// asked again before it can lead the client back to the old primary.
     fn is_outdated(&self, report: &PrimaryReport, asked_at: Option<Timestamp>) -> bool {
         self.adopted.as_ref().is_some_and(|adopted| {
             adopted.opinion.supersedes(&report.opinion) && asked_at <= Some(adopted.since)
         })
     }
 
-    /// Adds a sentinel's peers to the sources, even those that it reports as down: that sentinel
-    /// may itself be the one that is cut off.
+    /// Adds a sentinel's peers to the sentinels that the client asks. This includes peers that it
+    /// reports as down, since the reporting sentinel may be the one that is cut off.
     fn learn_peers(&mut self, now: Timestamp, peers: &Peers, sources: &mut Sources) {
         if self.adopted.is_some() {
             self.ids.learn(now, peers.ids().take(MAX_LEARNED));
@@ -149,7 +150,7 @@ impl SentinelRules {
         }
     }
 
-    /// Handles the answer to an idle client's question.
+    /// Handles a sentinel's list of peers, for which an idle client asks periodically.
     fn handle_peers(&mut self, now: Timestamp, from: &Source, peers: Peers, sources: &mut Sources) {
         let mut member = self.members.remove(from).unwrap_or_else(Member::unknown);
         member.is_trusted |= self.is_known(&peers, None);
@@ -174,7 +175,8 @@ impl SentinelRules {
         if is_stranger {
             return;
         }
-        // Record the sentinel itself too, since no peer names the last sentinel of a group.
+        // Record the answering sentinel too. If it is the only one left in its group, no peer names
+        // it, and it would be forgotten.
         if let Source::At(address) = from {
             sources.learn(now, address);
         }
@@ -205,14 +207,17 @@ impl SentinelRules {
         Group { votes: own, is_new: false }
     }
 
-    /// Whether a new group of sentinels has replaced the known one at a majority of the listed
-    /// addresses. A group that has merely inherited some of them has sentinels elsewhere, too.
+    /// Whether the `rival` group of sentinels has replaced the known group, `own`. It must answer
+    /// at a majority of the user's addresses. While `own` still answers, `rival` must also
+    /// outnumber it and have no sentinel at an unknown address, which would suggest an unrelated
+    /// group that reuses some addresses.
     fn is_replaced(&self, own: &[Vote<'_>], rival: &[Vote<'_>], sources: &Sources) -> bool {
         let listed = election::count_listed(rival, sources);
         if listed <= sources.listed().len() / 2 {
             return false;
         }
-        // A sentinel that has only closed its connection may still speak for the known group.
+        // Decide only once every sentinel has reported or failed. One that has merely closed its
+        // connection may still belong to the known group.
         let is_heard = |source: &Source| {
             let has_report = self.members.get(source).is_some_and(|it| it.report.is_some());
             sources.has_failed(source) || (sources.is_connected(source) && has_report)
@@ -225,7 +230,7 @@ impl SentinelRules {
         own.is_empty() || (listed > Election::new(own, sources).count() && is_at_known_addresses)
     }
 
-    /// Follows the winner of the latest answers.
+    /// Chooses the primary by the sentinels' latest answers, and adopts it if it has changed.
     fn elect(&mut self, now: Timestamp, sources: &mut Sources) -> Verdict {
         let group = self.group(sources);
         let election = Election::new(&group.votes, sources);
@@ -237,7 +242,8 @@ impl SentinelRules {
         let source: Arc<str> = sentinel.to_string().into();
         let opinion = winner.report.opinion.clone();
         if !election.has_majority() {
-            // Only a majority shows that the sentinels were set up anew, and are not just behind.
+            // Without a majority, do not go back to an older configuration. These sentinels may
+            // just be behind; only a majority shows that the group was set up anew.
             if adopted.is_some_and(|adopted| adopted.opinion.supersedes(&opinion)) {
                 return Verdict::Unchanged;
             }
@@ -381,7 +387,9 @@ impl Rules for SentinelRules {
     }
 
     fn handle_reply(&mut self, now: Timestamp, from: &Source, reply: Reply, sources: &mut Sources) {
-        // Trust lasts as long as the connection, even if the sentinel is reset and forgets its peers.
+        // A new connection may lead to another process, so forget what is known about this address.
+        // While a connection lasts, its sentinel stays trusted, even if it is reset and forgets its
+        // peers.
         if let Reply::Hello | Reply::Primary { is_new_connection: true, .. } = reply {
             self.members.remove(from);
         }
@@ -410,7 +418,8 @@ impl Rules for SentinelRules {
         if let Some(round) = self.round.take() {
             return self.advance_round(now, round, sources);
         }
-        // The first primary comes from a round, which waits for more than the first answer.
+        // Do nothing until a primary is adopted. The first one must come from `advance_round`,
+        // which waits for more than one answer.
         self.adopted.as_ref()?;
         match self.elect(now, sources) {
             Verdict::Unchanged => None,
@@ -418,9 +427,10 @@ impl Rules for SentinelRules {
         }
     }
 
-    /// Requires the primary's run id while a majority calls it down: until a failover, the
-    /// sentinels name its address even if that has been reused. While they reach their primary, its
-    /// run id proves nothing, since they learn of a restart late.
+    /// Requires the server to show the primary's run id, but only while a majority of the sentinels
+    /// report the primary as down. Until a failover, they keep naming its address, which another
+    /// server may have reused. At other times the check could reject the right server, since
+    /// sentinels learn late of the new run id after a restart.
     fn required_proof(&self, server: Option<&HostPort>, sources: &Sources) -> Option<Proof> {
         let votes = self.votes(true, sources);
         let election = Election::new(&votes, sources);
