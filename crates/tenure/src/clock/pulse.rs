@@ -8,7 +8,8 @@ use std::{
 use tenure_core::{Pause, Timestamp};
 
 /// Records when the engine's thread should run next, and when it last failed to run on time. Other
-/// threads may read this state, since they may run first after the whole process was stopped.
+/// threads may read this state, since after the whole process was frozen they may run before the
+/// engine does.
 #[derive(Debug)]
 pub(crate) struct Pulse(Mutex<Beats>);
 

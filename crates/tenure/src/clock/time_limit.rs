@@ -1,8 +1,8 @@
 //! Time limits for the answers of servers.
 //!
-//! A timer that fires late shows that this process was paused or busy. The answer may then be waiting
-//! in a socket, or the question may only just have left. So such a limit is extended before the server
-//! is blamed. Leases never use these timers.
+//! A timer that fires late shows that this process was paused or busy. The answer may then be
+//! waiting in a socket, or the request may only just have been sent. So the limit is extended
+//! before a timeout is reported. Leases never use these timers.
 
 use std::{
     pin::Pin,

@@ -138,7 +138,8 @@ impl Future for Sleep {
         self.queued = true;
         match self.timers.arm(at) {
             Ok(()) => Poll::Pending,
-            // Without an alarm the sleeper would never wake up, and too early is better than never.
+            // The alarm could not be set, so the sleeper might never wake up. End the sleep early
+            // instead.
             Err(_) => Poll::Ready(()),
         }
     }

@@ -1,8 +1,9 @@
-//! Limits how much work callers can give the engine before it has done any.
+//! Limits how many commands callers can have pending in the engine.
 //!
-//! A caller that drops its future is free to call again at once, but its command is still in the
-//! engine's channel, or its request at a server. So a call needs a permit, which stays with the
-//! command. A call that is dropped while it waits for a permit has cost the engine nothing.
+//! A caller that drops its future can call again at once, while its command is still in the
+//! engine's channel or its request is at a server. To bound that backlog, each call needs a permit,
+//! which travels with the command. A call that is dropped while it waits for a permit costs the
+//! engine nothing.
 
 use std::sync::Arc;
 
@@ -10,12 +11,12 @@ use tokio::sync::Semaphore;
 
 use super::{command::Command, inbox::Permit};
 
-/// Semaphores that limit the calls in progress. There are two, so that requests to a hung shard
-/// delay no acquisition at another.
+/// Semaphores that limit the calls in progress. Acquisitions use a different one than requests that
+/// keep their permit until answered, so a hung shard cannot block acquisitions at other shards.
 #[derive(Debug)]
 pub(super) struct Admission {
-    /// Permits for commands that end with their caller. The engine returns the permit when it
-    /// begins the command.
+    /// Permits for commands that are cancelled when their caller stops waiting. The engine returns
+    /// the permit when it begins the command.
     not_begun: Arc<Semaphore>,
     /// Permits for commands that outlive their caller. The engine returns the permit with the
     /// answer.
@@ -33,8 +34,8 @@ impl Admission {
     /// Waits until the engine has room for the command.
     pub(super) fn admit(&self, command: &Command) -> impl Future<Output = Permit> + use<'_> {
         let limit = match command {
-            // A job's record must be sent even if its caller is cancelled. Records need no limit,
-            // since each requires a lease.
+            // These commands take no permit. A job's record must be sent even if its caller is
+            // cancelled, and records need no limit, since each requires a lease.
             Command::Close { .. } | Command::WriteRecord { .. } => None,
             Command::Acquire { .. } | Command::Sleep { .. } | Command::Task(_) => {
                 Some(&self.not_begun)

@@ -33,7 +33,7 @@ pub(crate) enum Command {
     MoveHoldEnd { lease: LeaseId, end: Timestamp },
     /// Raise a lease's TTL, once.
     Extend { lease: Leased, ttl: Ttl, reply: oneshot::Sender<Result<(), ExtendError>> },
-    /// Prove that a lease's key has existed since the grant.
+    /// Check that a lease's key has existed without a gap since the grant.
     Revalidate { lease: Leased, reply: oneshot::Sender<Result<(), RevalidateError>> },
     /// Release a lease. A dropped guard waits for no reply.
     Release { lease: LeaseId, reply: Option<ReleaseReply>, open: OpenRelease },
@@ -45,13 +45,13 @@ pub(crate) enum Command {
     ForceRelease { force: Box<ops::ForceRelease>, reply: NodesReply<Release> },
     /// Read the state of a lock. None of its clients uses a longer TTL than `max_ttl`.
     Inspect { inspect: ops::Inspect, max_ttl: Ttl, reply: NodesReply<Inspection> },
-    /// Read the record of a job. With `since`, also find out whether a newer one may have been
-    /// written within this time.
+    /// Read the record of a job. With `since`, also find out whether a node that failed to answer
+    /// may have got a newer record within that time.
     ReadRecord { read: ops::ReadRecord, since: Option<Ttl>, reply: NodesReply<RecordRead> },
     /// Write the record of a job.
     WriteRecord { lease: LeaseId, write: Box<ops::WriteRecord>, reply: NodesReply<Recorded> },
-    /// Ask each node whether it would grant locks with at most this TTL, or this lock if one is
-    /// named. With a token, also acquire and release the lock at each node.
+    /// Ask each node whether it would grant locks with TTLs up to `max_ttl`, and in particular the
+    /// lock `key`, if given. With a `trial` token, also acquire and release that lock at each node.
     Report {
         key: Option<LockKey>,
         max_ttl: Ttl,
@@ -68,15 +68,15 @@ pub(crate) enum Command {
     Close { held: HeldLeases, reply: oneshot::Sender<usize> },
     /// Reply at the time `until`. Handles have no timers, since they run on any executor.
     Sleep { until: Timestamp, reply: oneshot::Sender<()> },
-    /// Report when every release is written.
+    /// Reply once all requested releases have been written to their connections.
     Flush { reply: oneshot::Sender<()> },
-    /// Let all nodes fail from now on, or work again.
+    /// Make all nodes fail with this fault, or work again with `None`.
     #[cfg(feature = "testing")]
     SetFault(Option<crate::node::Fault>),
     /// Check now whether each lease still has its key.
     #[cfg(feature = "testing")]
     CheckLeases { reply: oneshot::Sender<()> },
-    /// Write what is queued, then stop.
+    /// Write the queued requests to their connections, then stop the engine.
     Stop,
 }
 
@@ -162,7 +162,8 @@ impl Holding {
         &self.cell
     }
 
-    /// Prevents the release on drop; the caller's next command decides about the lease.
+    /// Prevents the release on drop, and returns the lease's id. The caller becomes responsible for
+    /// ending the lease.
     pub(crate) fn disarm(&mut self) -> LeaseId {
         self.armed = false;
         self.id

@@ -22,8 +22,9 @@ impl Contact {
         self.0.set(true);
     }
 
-    /// Records a request that has failed with `errors`, and succeeded at all other nodes. It counts
-    /// as contact if enough nodes have shown that their address is right.
+    /// Records a request that failed at some nodes with `errors`, and succeeded at all others. The
+    /// servers count as reached if enough nodes succeeded, or failed in a way that shows that their
+    /// address is right.
     pub(super) fn record_errors<'a>(
         &self,
         quorum: Quorum,
@@ -36,9 +37,10 @@ impl Contact {
     }
 }
 
-/// Whether the error shows that the address is right: a server that has locks says that it cannot
-/// grant them for now. A replica's refusal does not, since the address should be its primary's. Nor
-/// does a grant that too few replicas acknowledge, since `?replicas=N` may ask for too many.
+/// Whether the error shows that the address is right: it comes from a lock server that cannot grant
+/// locks for now. A replica's refusal is excluded, since the address should be the primary's. A
+/// grant that too few replicas acknowledged is excluded too, since `?replicas=N` may ask for too
+/// many.
 fn is_from_lock_server(error: &NodeError) -> bool {
     use NodeErrorKind as Kind;
     matches!(

@@ -1,9 +1,9 @@
-//! Writes the releases of handles in a `static` before the program exits.
+//! Writes pending releases before the program exits, even if the client is kept in a `static`.
 //!
-//! A `static` is never dropped, so the flush of the last handle does not happen. Instead the C
-//! library calls this module's flush when `main` returns, or on [`std::process::exit`]. On Windows
-//! the latter ends the process without the C library, so the keys of such releases expire by their
-//! TTL.
+//! Normally, dropping the last handle flushes the releases, but a `static` is never dropped. So
+//! this module registers a flush that the C library calls when `main` returns, or on
+//! [`std::process::exit`]. On Windows, `exit` bypasses the C library, so the keys of pending
+//! releases expire by their TTL.
 
 use std::{
     mem,
@@ -38,9 +38,11 @@ pub(super) fn register(inbox: &Inbox<Command>) {
     engines.push(inbox.downgrade());
 }
 
-/// Waits until all releases are written, at most as long as the drop of the last handle.
+/// Waits until all releases are written, with the same time limit as when an engine's last handle
+/// is dropped.
 ///
-/// Uses no thread-local value with a destructor, since those of this thread may be gone.
+/// This function must use no thread-local value with a destructor, since at exit such values may
+/// already be destroyed.
 extern "C" fn flush() {
     let end = Instant::now() + EXIT_FLUSH + EXIT_GRACE;
     let mut flushed = Vec::new();

@@ -34,7 +34,8 @@ enum LimitSource {
 pub(super) enum LimitRule {
     /// The longer limit, for a request whose answer is indispensable.
     Command,
-    /// The shorter limit, for a vote, where other nodes can stand in for one that hangs.
+    /// The shorter limit, for one node's vote in a quorum, where the other nodes can make up for
+    /// one that hangs.
     Vote,
 }
 
@@ -84,8 +85,8 @@ pub(super) fn too_late(error: NodeError, min_validity: Option<Duration>) -> Node
     ))
 }
 
-/// Computes an attempt's time limit as a fraction of the TTL. A distant server gets as many round
-/// trips as it needs, as long as its answer can still be useful.
+/// Computes an attempt's time limit as a fraction of the TTL. For a distant server the limit grows
+/// to several round trips, as long as a grant would still leave enough validity.
 fn by_ttl(
     request: &AcquireRequest,
     rule: LimitRule,
@@ -131,8 +132,8 @@ pub(super) fn too_far(name: &Arc<str>, ttl: Ttl, round_trip: Duration) -> NodeEr
     NodeError::new(name, NodeErrorKind::TooFar).with_source(error_text)
 }
 
-/// The limit for one request to one node: a quarter of the TTL, from 50 ms to 2 s. After an
-/// unanswered renewal there is time for more.
+/// The time limit for one request to one node: a quarter of the TTL, from 50 ms to 2 s. That leaves
+/// time to retry an unanswered renewal.
 fn command_limit(ttl: Duration) -> Duration {
     (ttl / 4).clamp(MIN_LIMIT, MAX_LIMIT)
 }

@@ -7,8 +7,8 @@ use tenure_core::MarkerMode;
 pub(crate) enum MarkerUse {
     /// Check the marker in the given mode.
     Mode(MarkerMode),
-    /// Open the node at an operator's request, whatever closed it, and declare the longest TTL
-    /// anew.
+    /// Make the node eligible at an operator's request, whatever closed it, and set the marker's
+    /// longest TTL anew.
     Reopen,
 }
 

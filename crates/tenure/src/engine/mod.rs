@@ -18,11 +18,11 @@
 //! * Requested releases are written before the program exits, and delay the exit by at most 300 ms,
 //!   even for a client in a `static` (`exit.rs`).
 //! * A panic ends the whole engine: pending calls return `EngineStopped`, every `lost()` resolves,
-//!   and `valid_for()` returns nothing. That method reads an atomic deadline and the clock, and
+//!   and `valid_for()` returns nothing. `valid_for()` reads an atomic deadline and the clock, and
 //!   sends no request.
 //! * In a forked child every call returns `EngineStopped`, and a dropped guard releases nothing. On
-//!   Linux, a page that the kernel wipes identifies the child, since in a PID namespace it may have
-//!   its parent's process id.
+//!   Linux, the child is detected by a memory page that the kernel wipes on fork, since in a PID
+//!   namespace a child may have its parent's process id.
 //! * Callers await replies outside the cooperative scheduling budget of a surrounding tokio task.
 //! * If all nodes are in memory, the engine finishes its work before a call returns
 //!   (`runtime/quiet.rs`).
@@ -104,7 +104,7 @@ struct Inner {
     has_one_primary: bool,
     /// How many replicas must acknowledge a write.
     replicas: u32,
-    /// Which keys a script may use together. Cached once the servers have proved not to be behind a
+    /// Which keys a script may use together. Cached once the servers are known not to be behind a
     /// sharding proxy.
     key_space: OnceLock<KeySpace>,
     admission: Admission,
@@ -155,7 +155,8 @@ impl Engine {
     fn start_on(host: &dyn crate::platform::host::Host, nodes: Vec<Address>) -> Self {
         let (inner, setup) = Inner::new(nodes, EngineStatus::begin(None));
         host.spawn(Box::pin(async move {
-            // Dropped last, as on a thread, so that the engine has ended before its leases do.
+            // Declared first, so that it is dropped last. As on a thread, the engine is then marked
+            // as ended before its leases are dropped.
             let tasks = tokio::task::LocalSet::new();
             let Setup { nodes, protocol, commands, inbox, end: _end } = setup;
             let run = async {
@@ -192,8 +193,8 @@ impl Engine {
             .await?
     }
 
-    /// Returns whether `owner` is still the lock's primary, and both it and its replicas have the
-    /// receipt. Returns `None` if the engine has stopped.
+    /// Returns whether the server named `owner` is still the lock's primary, and both it and its
+    /// replicas have a commit's receipt. Returns `None` if the engine has stopped.
     pub(crate) async fn touch_receipt(
         &self,
         touch: ops::TouchReceipt,
@@ -248,21 +249,23 @@ impl Engine {
     /// Sends a command. It is dropped if the engine has stopped.
     pub(crate) fn send(&self, command: Command) {
         if self.is_running() {
-            // A closed inbox drops the command with the reply's sender, so the caller notices.
+            // If the engine stops meanwhile, the command is dropped with its reply channel, which
+            // tells the caller.
             self.0.inbox.send(command);
         }
     }
 
     /// Sends a command and awaits its reply; `None` if the engine has stopped.
     ///
-    /// tokio's channels charge each poll to the budget of the surrounding tokio task, and return
-    /// "pending" once it is spent. A caller that blocks inside a task never renews the budget, and
-    /// would wait forever. So these polls are exempt.
+    /// tokio's channels charge each poll to the cooperative budget of the surrounding tokio task,
+    /// and return "pending" once it is spent. A caller that blocks inside a task never yields to
+    /// refill the budget, and would wait forever. So these polls are made `unconstrained`.
     pub(crate) async fn ask<T>(
         &self,
         command: impl FnOnce(oneshot::Sender<T>) -> Command,
     ) -> Option<T> {
-        // In a forked child, nothing would return a permit.
+        // Check before waiting for an admission permit: in a forked child, no engine would ever
+        // free one.
         if !self.is_running() {
             return None;
         }
@@ -292,8 +295,8 @@ impl Engine {
         self.ask(command).await
     }
 
-    /// Checks whether each server would vote, on this lock if one is named. With a
-    /// token, also acquires and releases the lock at each server.
+    /// Asks each server whether it would grant locks, and in particular the lock `key`, if given.
+    /// With a `trial` token, also acquires and releases that lock at each server.
     ///
     /// # Errors
     ///
@@ -369,8 +372,9 @@ impl Inner {
 impl Drop for Inner {
     fn drop(&mut self) {
         if !self.inbox.status.is_ours() {
-            // In a forked child the inbox must not be closed. That would wake the copy of a runtime
-            // without a thread, and could block on a mutex that stays locked.
+            // In a forked child, leak a sender so that the inbox is never closed. Closing it would
+            // wake the child's copy of the runtime, which has no thread, and could block forever on
+            // a mutex that was locked at the fork.
             std::mem::forget(self.inbox.downgrade().upgrade());
             return;
         }
@@ -444,7 +448,7 @@ impl Setup {
         // "held" after another has reported its loss.
         end.status.end();
         drop(tasks);
-        // A hung name lookup must not delay the end.
+        // Do not wait for blocking tasks, since a hung DNS lookup would delay the engine's end.
         runtime.shutdown_background();
     }
 }

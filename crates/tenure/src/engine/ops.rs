@@ -257,19 +257,18 @@ impl Request for RenewOne {
     }
 }
 
-/// An [`Op::Release`] that can be repeated. Each request carries what then remains of the
-/// cool-down, the rest of a minimum hold.
+/// An [`Op::Release`] that can be repeated. If the lease has a minimum hold, each request carries
+/// the part of it that then remains (the cool-down).
 #[derive(Clone, Debug)]
 pub(crate) struct Release {
     pub(super) key: LockKey,
     pub(super) token: Token,
     pub(super) policy: Policy,
     pub(super) cleanup: PendingCleanup,
-    /// The rest of a minimum hold: a placeholder token that keeps the lock from waiters, and until
-    /// when.
+    /// The rest of a minimum hold: a placeholder token that holds the lock after the release, and
+    /// the time until which it does.
     pub(super) cool_down: Option<(Token, Timestamp)>,
-    /// The fencing token to which the node raises its last one. With it, the node also notifies all
-    /// waiters.
+    /// If set, the node raises its last fencing token to this value, and also notifies all waiters.
     pub(super) fencing_token: Option<FencingToken>,
     pub(super) timeouts: Option<Timeouts>,
 }
@@ -281,8 +280,8 @@ impl Release {
         Self { key, token, policy, cleanup, cool_down: None, fencing_token: None, timeouts: None }
     }
 
-    /// Creates the undo of a forced release, which makes a node refuse it. If the forced release
-    /// arrived late, it would delete the next holder's key.
+    /// Creates the undo of a forced release: a tombstone that makes a node refuse that request.
+    /// Otherwise a forced release that arrives late would delete the next holder's key.
     pub(super) fn undoing(force: &ForceRelease) -> Self {
         Self::new(force.key.clone(), force.token.clone(), force.policy).with_tombstone()
     }
@@ -410,9 +409,9 @@ pub(super) struct Probe(Op);
 impl Probe {
     pub(super) const CLOCK: Self = Self(Op::Clock);
 
-    /// Creates a request that changes nothing, and reaches this lock's server. In a cluster it
-    /// reads a job's record, since the clock is read wherever the marker is, which may be another
-    /// shard.
+    /// Creates a request that changes nothing, and reaches this lock's server. Usually it reads the
+    /// clock. In a cluster, that request goes to the marker's shard, so this reads a job's record
+    /// under the lock's key instead.
     pub(super) fn toward(key: &LockKey, node: &dyn Node) -> Self {
         match node.sharding() {
             Some(sharding) if sharding.is_known() => {

@@ -39,7 +39,7 @@ pub(super) trait Renewing {
     /// Raises a lease's TTL, once.
     async fn extend(self: Rc<Self>, lease: Leased, ttl: Ttl) -> Result<(), ExtendError>;
 
-    /// Asks the nodes to prove that a lease's key has existed since the grant.
+    /// Asks the nodes whether a lease's key has existed without a gap since the grant.
     async fn revalidate(self: Rc<Self>, lease: Leased) -> Result<(), RevalidateError>;
 
     fn all_leases(&self) -> Vec<Leased>;
@@ -77,8 +77,7 @@ pub(super) trait Releasing {
         force: ops::ForceRelease,
     ) -> Answering<Result<Release, NodeErrors>>;
 
-    /// Whether a node of a quorum that is not known to have failed has yet to answer a release or
-    /// an undo.
+    /// Whether a release or an undo is still unanswered at a quorum node that seems to be working.
     fn expects_late_answers(&self) -> bool {
         false
     }
@@ -105,8 +104,8 @@ pub(super) trait Inspecting {
 
     fn write_record(&self, write: ops::WriteRecord) -> Answering<Result<Recorded, NodeErrors>>;
 
-    /// Checks whether each node would grant locks now, or this lock if one is named. With a token,
-    /// also acquires and releases that lock at each node.
+    /// Checks whether each node would grant locks now, and in particular the lock `key`, if given.
+    /// With a `trial` token, also acquires and releases that lock at each node.
     fn report(
         self: &Rc<Self>,
         key: Option<LockKey>,
@@ -115,7 +114,7 @@ pub(super) trait Inspecting {
         awaits_all: bool,
     ) -> Answering<Vec<NodeReport>>;
 
-    /// Opens the markers of the nodes for an operator.
+    /// Makes closed nodes eligible by changing their markers, at an operator's request.
     fn open_markers(&self, max_ttl: Ttl, marker_use: MarkerUse) -> Answering<Vec<NodeReport>>;
 }
 

@@ -1,4 +1,5 @@
-//! The choice between the two protocols, and what follows from it outside the engine's thread.
+//! Chooses between the two protocols, and answers the questions of handles that depend on that
+//! choice.
 
 use std::io;
 
@@ -18,14 +19,15 @@ use crate::{address::Address, error::ConfigError};
 /// The protocol of a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ProtocolKind {
-    /// One node decides: a server, a cluster, the primary that sentinels name, or a table.
+    /// One node decides: a server, a cluster, the primary that sentinels name, or a store.
     Primary,
     /// Several nodes vote.
     Quorum(Quorum),
 }
 
 impl ProtocolKind {
-    /// Chooses the protocol. Nothing else in the engine or the handles counts the nodes for that.
+    /// Chooses the protocol by the number of addresses. This is the only place that makes the
+    /// choice.
     pub(super) fn of(addresses: &[Address]) -> Self {
         match Quorum::new(addresses.len()) {
             Some(quorum) if quorum != Quorum::ONE => Self::Quorum(quorum),

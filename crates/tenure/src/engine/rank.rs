@@ -22,14 +22,15 @@ impl Rank {
 }
 
 /// The inputs that decide a call's position among the other callers of its local queue, apart from
-/// its wait.
+/// its wait limit.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Ranking {
     /// Whether the caller is a candidate of an election. A candidate counts as able to wait long
     /// even if earlier callers were cancelled.
     pub(crate) is_candidate: bool,
-    /// For a set of keys, the best rank with which it has won its earlier keys. With a new rank for
-    /// each key, the set would win the first one early, and keep it unused.
+    /// When a set of keys is acquired, the best rank with which it won its earlier keys. Later keys
+    /// reuse that rank. Otherwise the set could win its first key quickly, and hold it unused while
+    /// it waits for the next.
     pub(crate) rank_of_set: Option<Rank>,
     /// When the engine began the call.
     pub(super) began: Timestamp,

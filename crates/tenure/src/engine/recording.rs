@@ -1,9 +1,10 @@
 //! Delays the release of a lease until the record of its job is written.
 //!
-//! A server writes a record only for the holder of the lock. If the caller is cancelled meanwhile,
-//! its guard is dropped at once, but the record may have to be repeated, or use the connection that
-//! waits for replicas. So the release waits here for the record, and later commands for the lock
-//! wait for the release. Closing the client, and the exit, wait for the record as for a release.
+//! A server writes a job's record only for the holder of the lock. A cancelled caller drops its
+//! guard at once, so its release could overtake a record that is being retried, or that uses the
+//! connection that waits for replicas. So the release waits here for the record, and later commands
+//! for the lock wait for the release. Closing the client and exiting wait for the record as for a
+//! release.
 
 use std::cell::RefCell;
 
@@ -25,8 +26,8 @@ pub(super) struct Recordings {
 }
 
 struct Recording {
-    /// The lock whose later commands wait for this record. `None` once the record is late, and no
-    /// longer delays them.
+    /// The lock whose later commands wait for this record. `None` once they have been let through,
+    /// because the record is written or takes too long.
     key: Option<LockKey>,
     release: Option<Command>,
     _delays_close: ReleaseInProgress,

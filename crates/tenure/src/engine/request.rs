@@ -13,7 +13,8 @@ use tenure_core::{
 use super::{ops, overload::WaitLimit, rank::Ranking};
 use crate::event::Class;
 
-/// The wait of a single try. Such an acquisition neither queues nor needs a second connection.
+/// The `Wait` of a call that makes one attempt and does not wait. Such a call joins no queue, and
+/// needs no second connection for notifications.
 pub(crate) const ONE_ATTEMPT: Wait = Wait::Within(Duration::ZERO);
 
 /// What to acquire, and how. Two requests are equal if they have the same key and settings, however
@@ -30,8 +31,8 @@ pub(crate) struct AcquireRequest {
     /// earlier. The handle decides when that time begins.
     pub(crate) min_hold: Option<Duration>,
     pub(crate) wait: Wait,
-    /// The end of a wait that spans several acquisitions. It limits the time for an answer, even to
-    /// a single attempt.
+    /// The end of a wait that spans several acquisitions. It also limits how long to wait for a
+    /// node's answer, even if `wait` is `ONE_ATTEMPT`.
     pub(crate) deadline: Option<Timestamp>,
     pub(crate) ranking: Ranking,
     pub(crate) min_validity: Option<Duration>,
@@ -55,8 +56,8 @@ impl AcquireRequest {
         WaitLimit::of(self.wait, self.ranking.is_candidate)
     }
 
-    /// Returns the time at which the caller stops waiting for answers. A single try has no such
-    /// time of its own.
+    /// Returns the time at which the caller stops waiting for the nodes' answers. An unlimited wait
+    /// or a single attempt has none, unless `deadline` is set.
     pub(super) fn answer_by(&self, waiting: &Waiting) -> Option<Timestamp> {
         match self.wait {
             Wait::Within(budget) if !budget.is_zero() => {
@@ -94,8 +95,8 @@ impl AcquireRequest {
         matches!(self.kind, AcquireKind::Resume(_))
     }
 
-    /// The request to a node for an attempt with this token. A quorum proposes a fencing
-    /// token.
+    /// Builds the request to a node for an attempt with this lock token. `proposal` is the fencing
+    /// token that a client of a quorum proposes.
     pub(super) fn op(&self, token: Token, proposal: Option<FencingToken>) -> Op {
         let key = self.key.clone();
         let ttl = self.settings.ttl;
@@ -145,12 +146,12 @@ pub(crate) enum AcquireKind {
 }
 
 impl AcquireKind {
-    /// Whether this kind of request refuses a value at the key as "not a lock". Waiting for it is
-    /// useless.
+    /// Whether `found`, the value that blocked this request, must be reported as "not a lock".
+    /// Waiting would then not help.
     pub(crate) fn refuses(&self, found: &Held) -> bool {
         match self {
             Self::IfFree => found.is_data(),
-            // A steal is refused for no other reason.
+            // A steal replaces any lock, so it is only ever blocked by a value that is not one.
             Self::Steal { .. } => true,
             Self::Resume(_) => false,
         }

@@ -1,7 +1,7 @@
 //! The loop that hands commands to the client's protocol.
 //!
-//! What one client does to one lock reaches the nodes in the order of the calls. So before each
-//! command, earlier calls send their first requests, and cancelled ones their undos.
+//! One client's requests for a lock must reach the nodes in the order of its calls. So before each
+//! command, the loop lets earlier calls send their first requests, and cancelled calls their undos.
 
 use std::{io, pin::pin, rc::Rc, time::Duration};
 
@@ -99,8 +99,8 @@ impl<P: Protocol> RunLoop<P> {
             Command::Revalidate { lease, reply } => {
                 self.answer(reply, permit, Rc::clone(protocol).revalidate(lease));
             }
-            // `_open` keeps the release counted until the protocol counts it, or an exit could miss
-            // it.
+            // `_open` marks the release as pending until the protocol has taken it over. Otherwise
+            // the flush at exit could miss it.
             Command::Release { lease, reply, open: _open } => protocol.release(lease, reply),
             Command::Detach { lease, open: _open } => protocol.detach(lease),
             Command::ReleaseByToken { release, reply } => {
@@ -246,8 +246,9 @@ impl<P: Protocol> RunLoop<P> {
         unanswered
     }
 
-    /// Writes a record, and then executes the commands that have waited for it. In an outage only the
-    /// release keeps waiting, since other calls have time limits.
+    /// Writes a job's record, and then executes the commands that have waited for it. If the write
+    /// takes longer than `LAST_TRY`, only the release keeps waiting. The other commands go ahead,
+    /// since they have time limits.
     async fn record(
         self: Rc<Self>,
         lease: LeaseId,

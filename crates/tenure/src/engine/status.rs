@@ -55,7 +55,7 @@ impl EngineStatus {
     }
 }
 
-/// A release that is not answered yet, from the moment it is requested. Unlike the engine's other
-/// counts, this one takes no lock, since a forked child may drop it.
+/// Marks a release as unanswered, from the moment it is requested until this value is dropped.
+/// Unlike the engine's other counters, it locks no mutex, since a forked child may drop it.
 #[derive(Debug)]
 pub(crate) struct OpenRelease(#[expect(dead_code, reason = "its existence counts")] Arc<()>);

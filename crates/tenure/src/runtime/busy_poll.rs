@@ -3,7 +3,8 @@
 //! Waking a thread takes about as long as a round trip to a nearby server. So after a request the
 //! thread polls for the reply, and after a reply it polls for the caller's next command. Each poll
 //! yields the processor, so that the server or the caller can run on it. Timers and all sockets are
-//! served as usual. Where events come too late, polling becomes rare.
+//! served as usual. If the events keep coming too late for this to help, the thread polls less
+//! often.
 
 use std::{
     cell::RefCell,
@@ -55,8 +56,8 @@ pub(crate) fn reply_read() {
 
 /// Records that a caller has sent a command.
 pub(crate) fn command_received() {
-    // During a burst, most commands arrive while the thread is not polling for one, and need not
-    // read the clock.
+    // Read the clock only if the thread was polling for a command. During a burst, most commands
+    // arrive when it was not, so this saves a clock read for each.
     BUSY_POLL.with_borrow_mut(|poll| {
         if let Some(poll) = poll
             && poll.command.end.is_some()
@@ -70,8 +71,8 @@ pub(crate) fn command_received() {
 pub(crate) fn before_sleep() {
     update(|poll, now| {
         if poll.reply.is_open(now) || poll.command.is_open(now) {
-            // Wake before yielding, since sending a command to a runtime that is awake needs no
-            // system call.
+            // Wake the runtime before yielding the processor. A caller that runs meanwhile can then
+            // send its command without a system call to wake it.
             poll.runtime.wake_by_ref();
             thread::yield_now();
         }
@@ -84,8 +85,9 @@ fn update(change: impl FnOnce(&mut BusyPoll, Timestamp)) {
 
 /// The time in which the thread polls for one kind of event.
 ///
-/// After a window without its event, some windows are skipped. Their number doubles with each miss
-/// and halves with each hit, so a moment of contention changes little.
+/// A window that ends without its event is a *miss*, after which some windows are skipped. The
+/// number skipped doubles with each miss, and halves whenever the event comes in time (a *hit*). So
+/// a brief slowdown changes little.
 struct PollWindow {
     length: Duration,
     end: Option<Timestamp>,

@@ -1,8 +1,8 @@
 //! Runs the futures of callers' requests, all in one task.
 //!
-//! Each acquisition and each release is a future that usually ends after one round trip. A task of
-//! the runtime costs several times as much to start and to end as a place in this set. Each future
-//! still has its own waker, so a cancellation or a time limit is noticed as soon as in a task.
+//! Each acquisition and each release is a future that usually ends after one round trip. Starting
+//! and ending a tokio task for it would cost several times as much as adding it to the shared task.
+//! Each future still has its own waker, so a cancellation or a time limit is noticed just as soon.
 
 use std::{
     cell::{OnceCell, RefCell},
@@ -18,8 +18,9 @@ use super::task;
 
 type Call = Pin<Box<dyn Future<Output = ()>>>;
 
-/// A handle that starts futures in the shared task. The task owns the futures, so they end with the
-/// engine although they refer to it.
+/// A handle that starts futures in the shared task. The task owns the futures, and this handle is
+/// weak. So the futures are dropped when the engine ends, although they refer to the engine's
+/// state.
 #[derive(Clone, Debug)]
 pub(crate) struct Calls(Weak<Arrivals>);
 
@@ -32,7 +33,7 @@ struct Arrivals {
 }
 
 impl Arrivals {
-    /// Polls the futures that were woken, in that order, and then the new ones.
+    /// Polls the futures that were woken, in the order of their wake-ups, and then the new ones.
     fn poll(&self, task: &Waker) {
         let mut running = self.running.borrow_mut();
         let run = poll_fn(|cx| {
@@ -58,12 +59,12 @@ impl Calls {
         calls
     }
 
-    /// Runs the futures that are ready now, without waiting for the turn of their task. None of
+    /// Polls the ready futures now, without waiting for the runtime to schedule their task. None of
     /// those futures may call this method.
     pub(crate) fn run_ready(&self) {
         if let Some(arrivals) = self.0.upgrade() {
-            // If the task has no waker yet, it has not run, and will poll the futures at its first
-            // turn.
+            // If the task has no waker yet, a no-op waker will do: the task has not started, and
+            // polls the futures when it does.
             arrivals.poll(arrivals.task.get().unwrap_or_else(|| Waker::noop()));
         }
     }

@@ -1,9 +1,9 @@
-//! Tracks whether the engines of tables in memory have work left.
+//! Tracks whether engines with only in-memory nodes have work left.
 //!
-//! These engines do not wait for a network, so they finish all work that a call causes before it
-//! returns. A runtime with a paused clock depends on that: it advances its clock as soon as its
-//! tasks are idle, and so every timeout would fire around a call that another thread has yet to
-//! answer.
+//! These engines do not wait for a network, so a call blocks until they have finished all work that
+//! it causes. Tests with a paused tokio clock depend on that. Such a runtime advances its clock as
+//! soon as its tasks are idle, so a timeout around a call would otherwise fire before the engine's
+//! thread had answered.
 
 use std::{
     cell::Cell,
@@ -59,7 +59,8 @@ impl Work {
             Address::Server(_) => None,
         });
         let names: Vec<_> = names.collect::<Option<_>>()?;
-        // Clients share the tables that have a name, so their engines are tracked together.
+        // Clients with the same named in-memory node can cause work for each other, so all engines
+        // with a named node are tracked together.
         static SHARED: LazyLock<Arc<Quiet>> = LazyLock::new(Arc::default);
         let quiet = if names.contains(&true) { Arc::clone(&SHARED) } else { Arc::default() };
         Some(Arc::new(Self { quiet, load: Mutex::default() }))
@@ -70,7 +71,8 @@ impl Work {
         IS_ENGINE.set(true);
     }
 
-    /// Counts a message before it is sent. Returns how often all engines have been idle so far.
+    /// Counts a message that is about to be sent to the engine, and marks the engine as busy.
+    /// Returns how often all engines have become idle so far, to be passed to `until_quiet`.
     pub(crate) fn expect(&self) -> u64 {
         let mut load = lock(&self.load);
         load.coming += 1;
@@ -112,7 +114,8 @@ impl Work {
         }
         let state = lock(&self.quiet.state);
         let goes_on = |state: &mut WorkState| state.moments == moments && state.busy > 0;
-        // After the time limit, the caller waits for its reply as it would for a server's.
+        // Ignore a timeout: the caller then simply awaits its reply, as it would with a real
+        // server.
         drop(self.quiet.became.wait_timeout_while(state, MAX, goes_on));
     }
 

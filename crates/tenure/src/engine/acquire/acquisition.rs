@@ -39,8 +39,8 @@ pub(in crate::engine) trait Acquiring: 'static {
     /// Releases a lease that no caller has received.
     fn give_back(self: &Rc<Self>, lease: LeaseId);
 
-    /// Stores with a lease how long its caller waited, so that the local queue can learn at the
-    /// release whether that caller ran out of time.
+    /// Stores with a lease how long its caller waited. If the work under the lease is cancelled,
+    /// the release then reports that wait to the local queue as a timeout.
     fn record_wait(&self, lease: LeaseId, wait: ServedWait);
 
     /// Whether this client holds the lock. Examines every lease.
@@ -122,8 +122,9 @@ pub(in crate::engine) fn token_for(request: &AcquireRequest) -> Result<Token, Ac
     })
 }
 
-/// Disposes of a result whose caller is gone, and releases its lease directly. A dropped lease
-/// would send its release through the engine's command channel, behind that caller's next call.
+/// Disposes of a result whose caller is gone, and releases its lease directly. Simply dropping the
+/// lease would send the release through the engine's command channel, where it could arrive after
+/// that caller's next call.
 pub(in crate::engine) fn discard(
     protocol: &Rc<impl Acquiring>,
     unwanted: Result<Acquired, AcquireError>,

@@ -1,8 +1,8 @@
 //! The loop of an acquisition: attempts, until one succeeds or the wait ends.
 //!
 //! The protocol's `Acquisition` makes each attempt and decides what follows, and core's `Waiting`
-//! says when. The `Acquisition` also undoes an attempt that is dropped, or whose result is unknown,
-//! by a release *behind* the attempt's own request.
+//! says when the next attempt is due. If an attempt is dropped or its result is unknown, the
+//! `Acquisition` undoes it by sending a release *after* the attempt's own request.
 
 use std::{iter, rc::Rc};
 
@@ -43,8 +43,8 @@ pub(in crate::engine) async fn until_settled<P: Acquiring>(
             let priority =
                 if caller.is_urgent() { Priority::Urgent } else { acquisition.priority() };
             let mut reservation = protocol.flow(&request.key).reserve(priority);
-            // Only a new attempt is held back by too many open undos. A waiter that is already
-            // queued at the server needs an undo in any case.
+            // Too many unanswered undos hold back only a new attempt, which may add another undo. A
+            // waiter that is already queued at the server adds none by asking again.
             let is_new = acquisition.priority() == Priority::Normal;
             if !reservation.has_entered() || is_new && reservation.flow().has_too_many_undos() {
                 caller.handle_delay(&mut progress);
@@ -56,15 +56,15 @@ pub(in crate::engine) async fn until_settled<P: Acquiring>(
                 if is_new && caller.give_way() {
                     break 'attempt Decision::Retry(Retry::default());
                 }
-                // If the lock has become overloaded meanwhile, the try at the deadline may be
-                // needless.
+                // The deadline may have passed during the wait for room. Pass the local queue's
+                // gate again, since under overload it may end the call without a last attempt.
                 if let Some(result) = caller.pass_gate(&mut progress).await {
                     return result;
                 }
             }
             let decision = acquisition.attempt(&mut progress).await;
-            // An urgent attempt may have sent no request, so it says nothing about the server's
-            // speed.
+            // Let flow control measure the server's speed by this answer. Skip urgent attempts,
+            // since they may have sent no request.
             if priority != Priority::Urgent && !progress.has_failed() {
                 reservation.record_answer(acquisition.sent());
             }
@@ -88,8 +88,8 @@ pub(in crate::engine) async fn until_settled<P: Acquiring>(
             Decision::Retry(retry) => retry,
             Decision::GiveUp(held) => {
                 caller.handle_failure(&mut progress);
-                // Single tries skip this check, since they are frequent and it examines every
-                // lease.
+                // Find out whether this client itself holds the lock. A call that does not wait
+                // skips this check, since such calls are frequent and it examines every lease.
                 let is_own = request.wait != ONE_ATTEMPT && protocol.holds(&request.key);
                 let waited = clock::now().since(progress.began);
                 return Ok(Acquired::Held { held, waited, is_own });
@@ -119,7 +119,8 @@ pub(in crate::engine) async fn until_settled<P: Acquiring>(
                 () = caller.hurried() => {}
             }
         }
-        // A waiter that has been notified takes its grant, even at its deadline.
+        // Pass the local queue's gate before the next attempt. A waiter that was notified of a
+        // hand-over (`Urgent`) skips the gate, so that it takes its grant even at its deadline.
         if acquisition.priority() != Priority::Urgent
             && let Some(result) = caller.pass_gate(&mut progress).await
         {
@@ -147,7 +148,8 @@ async fn await_room(
     let round_trip = iter::once(protocol.round_trip(&request.key));
     let limit = Limit::of(request, &progress.waiting, LimitRule::Command, round_trip);
     let began = clock::now();
-    // A single try has no deadline: it waits for as long as the server answers.
+    // A call that does not wait for the lock usually has no deadline here: it waits for room as
+    // long as the server keeps answering.
     let deadline = request.answer_by(&progress.waiting).unwrap_or(Timestamp::MAX);
     let deadline = deadline.max(began + LAST_TRY);
     let silent_at = |reservation: &Reservation| reservation.last_answer().max(began) + limit.span;
@@ -177,7 +179,7 @@ async fn await_room(
     Ok(())
 }
 
-/// Decides what follows if flow control has not let an attempt in.
+/// Decides whether to retry, give up or fail when flow control had no room for an attempt.
 fn without_attempt(
     caller: &Caller<'_, impl Acquiring>,
     progress: &mut Progress<'_>,

@@ -35,8 +35,9 @@ impl<P: Acquiring> Caller<'_, P> {
         if timers.timeout_at(deadline, self.until_start()).await.is_some() {
             return true;
         }
-        // If the server has only stalled briefly, its next answer ends the backoff, and the caller
-        // can still make its last try.
+        // The deadline has passed. Unless the server is known to be slow, wait a little longer:
+        // after a brief stall, its next answer ends the backoff, and the caller can still make a
+        // last try.
         let (queue, _) = self.join();
         let may_be_stall = !queue.gate.overload().is_server_slow(clock::now());
         may_be_stall
@@ -69,8 +70,8 @@ impl<P: Acquiring> Caller<'_, P> {
         let (queue, member) = self.join();
         if member.has_started.get() {
             queue.gate.overload().record_failure(self.began(), random::jitter());
-            // Called for its side effect of recording a slow server, so that the local queue's
-            // state is kept for the next call.
+            // `next_start` is called for its side effect: it records whether the server is slow. If
+            // so, the backoff state outlives the local queue, and applies to the next call.
             self.next_start();
         }
     }

@@ -41,7 +41,7 @@ pub(in crate::engine) async fn acquire<P: Acquiring>(
     }
     let caller = Caller::arrive(&*protocol, &mut request);
     // Check for cancellation first. When many callers give up together, each one that leaves admits
-    // another, which must then send nothing.
+    // the next. That next caller is cancelled too, and must not send an attempt.
     let result = tokio::select! {
         biased;
         () = caller.cancelled(&mut reply) => return,

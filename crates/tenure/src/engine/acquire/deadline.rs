@@ -17,8 +17,9 @@ use crate::{
 };
 
 impl<P: Acquiring> Caller<'_, P> {
-    /// Returns the result for a caller at its deadline, or `None` if it should make a last try
-    /// itself. Callers that the local queue has not admitted share the last try of an admitted one.
+    /// Returns the result for a caller at its deadline, or `None` if it should make a last attempt
+    /// itself. A caller that the local queue has not admitted gets the outcome of an admitted
+    /// caller's attempt instead.
     pub(super) async fn answer_at(
         &self,
         deadline: Timestamp,
@@ -28,7 +29,8 @@ impl<P: Acquiring> Caller<'_, P> {
         if !may_start {
             return Some(self.without_answer(self.why_unsent()));
         }
-        // A last try would cost a slow server another script, and would often show nothing new.
+        // During a backoff, give up without a last attempt if the lock was recently seen held. The
+        // attempt would cost the slow server another script, and would often show nothing new.
         if self.next_start().is_some()
             && let Some(evidence) = self.evidence()
         {
@@ -58,9 +60,9 @@ impl<P: Acquiring> Caller<'_, P> {
         Some(self.without_answer(error))
     }
 
-    /// Returns the observation that lets a caller report "busy" without a reply of its own. There
-    /// is one if the local queue has recently seen the lock held, and the server has not fallen
-    /// silent since.
+    /// Returns the local queue's latest observation if it shows that the lock is held. With it, a
+    /// caller can report "busy" without a reply of its own. Returns `None` if the observation is
+    /// too old, or the server has stopped answering.
     pub(super) fn evidence(&self) -> Option<Rc<Observation>> {
         let (queue, _) = self.membership.get()?;
         let latest = queue.gate.latest().filter(|latest| latest.outcome.is_ok())?;
@@ -99,6 +101,7 @@ impl<P: Acquiring> Caller<'_, P> {
     }
 }
 
-/// How long an observation of a held lock justifies reporting "busy". With 250 ms, a tenth of the
-/// calls in a flash sale would end as unavailable if each script takes a millisecond.
+/// How long after the lock was last seen held a caller may still report "busy" without a reply of
+/// its own. With only 250 ms, a tenth of the calls in a flash sale would end as unavailable if each
+/// script takes a millisecond.
 const MAX_AGE: Duration = Duration::from_secs(2);

@@ -11,8 +11,8 @@ use crate::{
     error::{NodeError, NodeErrorKind},
 };
 
-/// Whether the known round trip is too long for the renewals of this request's lease. A resumed
-/// lease has been renewed before.
+/// Whether the known round trip is too long to renew this request's lease in time. Always false for
+/// a resumed lease, since it has been renewed before.
 pub(super) fn may_be_too_far(protocol: &impl Acquiring, request: &AcquireRequest) -> bool {
     request.settings.renewed
         && !request.is_resumption()
@@ -28,13 +28,14 @@ pub(super) async fn measure(
 ) -> Result<(), NodeError> {
     let ttl = request.settings.ttl;
     let mut shortest = Duration::MAX;
-    // A single slow answer does not prove a long distance.
+    // Measure several times and use the shortest, since a single slow answer may be an outlier.
     for _ in 0..MEASUREMENTS {
         let began = clock::now();
         protocol.probe(&request.key, ttl.get()).await;
         shortest = shortest.min(clock::now().since(began));
         if limits::can_be_renewed(ttl, shortest) {
-            // This process may have been stopped in the meantime.
+            // The nodes are near enough, but the grant may have expired during the measurement, for
+            // example if this process was frozen.
             if clock::now() >= sent + ttl.validity() {
                 return Err(NodeError::new(protocol.name(), NodeErrorKind::TimedOut));
             }

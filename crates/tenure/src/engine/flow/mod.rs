@@ -4,8 +4,8 @@
 //! the window, and its caller may try again at once. If the server is slow or hangs, the undos would
 //! fill the memory. So a server with [`MAX_UNDOS`] open undos gets no new attempt.
 //!
-//! On a quorum, a release counts like an undo once a majority has confirmed it, since its caller
-//! then no longer waits for the other servers.
+//! On a quorum, a caller stops waiting for a release once a majority has confirmed it. From then
+//! on, the release counts as an open undo at each server that has not answered.
 
 mod window;
 

@@ -3,7 +3,7 @@
 //! A server answers a connection's requests in order. If every caller sent its attempt at once, a
 //! renewal or a release would wait behind all of them, and the last attempts would time out at a
 //! healthy server. So attempts wait here, where a cancellation costs nothing and the time limit for
-//! the answer has not begun. Renewals and releases pass no window.
+//! the answer has not begun. Renewals and releases bypass this limit.
 //!
 //! Like TCP's congestion window, the limit grows while answers are prompt, and shrinks when
 //! requests queue at the server. So a distant server gets many attempts at a time, and a slow one
@@ -30,9 +30,9 @@ pub(super) struct Window {
     /// epochs no longer count as in flight.
     epoch: Cell<u32>,
     limit: Cell<usize>,
-    /// The baseline latency: the shortest time to an answer since a request was last alone in
-    /// flight. Unlike a link's minimum RTT, it includes the backlog of other clients, which no
-    /// smaller window would shorten.
+    /// The baseline latency: the shortest answer time, measured anew whenever a request that was
+    /// alone in flight is answered promptly. Unlike a link's minimum RTT, it includes the delay
+    /// caused by other clients, which a smaller window would not shorten.
     fastest: Cell<Duration>,
     last_answer: Cell<Timestamp>,
     last_prompt_answer: Cell<Timestamp>,
@@ -140,8 +140,9 @@ impl Reservation {
     /// Waits until the request may be sent. Dropping the future keeps the request's position in the
     /// queue.
     ///
-    /// The requests in flight may be stuck elsewhere than in the server's queue, for example at a
-    /// slot that is being migrated. If they are late, the first waiting request is sent as a probe.
+    /// The requests in flight may be stuck although the server is idle, for example at a slot that
+    /// is being migrated. So if no room becomes free in time, the first waiting request is sent
+    /// anyway, as a probe.
     pub(in crate::engine) async fn enter(&mut self, timers: &Rc<Timers>) {
         let Some(order_key) = self.waits_at else { return };
         let window = &self.flow.window;
@@ -168,8 +169,8 @@ impl Reservation {
     }
 
     /// Records the answer to a request sent at `sent`, and adapts the window's limit. The limit
-    /// moves toward the number of requests in flight at which this answer would just have been
-    /// prompt.
+    /// moves toward the number of requests in flight that would cause just the tolerated queueing
+    /// delay.
     pub(in crate::engine) fn record_answer(&self, sent: Timestamp) {
         let window = &self.flow.window;
         let now = clock::now();
@@ -177,8 +178,8 @@ impl Reservation {
         if self.epoch != window.epoch.get() {
             return;
         }
-        // This request was sent as a probe and has overtaken the others, so the server is not
-        // working on them.
+        // This probe was answered before the requests already in flight, so those are stuck. Stop
+        // counting them against the limit.
         if self.is_probe && previous_answer <= sent {
             window.epoch.update(|epoch| epoch + 1);
             window.in_flight.set(0);
@@ -234,8 +235,8 @@ const MIN_LIMIT: usize = 4;
 /// a second.
 const MAX_LIMIT: usize = 2_048;
 
-/// The largest factor by which the limit grows in one round trip. The attempts of a set of keys
-/// grow by the same factor.
+/// The largest factor by which the limit grows in one round trip. An acquisition of a set of keys
+/// increases its concurrent attempts by the same factor.
 const MAX_GROWTH: usize = 8;
 
 /// The queueing delay that is tolerated in addition to one round trip. It is less than half of the

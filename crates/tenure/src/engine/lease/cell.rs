@@ -50,8 +50,8 @@ pub(crate) struct LeaseCell {
     /// The setting `max_hold` that ends this lease, in nanoseconds; zero without one. Only the
     /// message of a loss uses it.
     max_hold: AtomicU64,
-    /// The latest time at which a pause of this process may begin and still be blamed for an
-    /// expiry. See [`tenure_core::LeaseState::excuse`].
+    /// Used to tell `Paused` from `Expired`: a pause of this process explains an expiry only if it
+    /// began by this time. See [`tenure_core::LeaseState::excuse`].
     excuse: AtomicU64,
     /// The length of the pause of this process that caused the last reported expiry, in
     /// nanoseconds; zero if no pause did.
@@ -64,11 +64,11 @@ pub(crate) struct LeaseCell {
     /// The rank in the order of waiters with which the caller won the lock. Unset if the caller did
     /// not have to wait.
     rank: OnceLock<Rank>,
-    /// Until when a release leaves the lock held, in nanoseconds of the lease clock; zero without a
-    /// minimum hold. The handle sets it when the work begins, so a lease that is dropped on its way
-    /// there is free at once.
+    /// The end of the minimum hold, before which a release leaves the lock held. In nanoseconds of
+    /// the lease clock; zero without a minimum hold. It is set only when the work begins, so a
+    /// lease that is dropped before then frees the lock at once.
     min_hold_end: AtomicU64,
-    /// The group to which losses are also reported, if the lease belongs to a set of keys.
+    /// The `LeaseGroup` that is also told of losses, if the lease belongs to a set of keys.
     group: Mutex<Option<Arc<LeaseGroup>>>,
     lost: OnceLock<FinalLoss>,
     changed: Notify,
@@ -89,7 +89,7 @@ pub(crate) struct CommitOrder {
     pub(crate) is_in_doubt: AtomicBool,
 }
 
-/// Why a lease has ended. Other reasons than a release are boxed, so that a held lease stays small
+/// Why a lease has ended. Any reason except a release is boxed, so that a held lease stays small
 /// and a release allocates nothing.
 #[derive(Debug)]
 enum FinalLoss {
@@ -231,13 +231,14 @@ impl LeaseCell {
             Some(FinalLoss::Released) => Some(LossReason::Released),
             Some(FinalLoss::Other(reason)) => Some(LossReason::clone(reason)),
             None if !self.status.is_alive() => Some(LossReason::EngineStopped),
-            // The engine's timer may be late, so the clock decides.
+            // No final loss is recorded. Check the deadline by the clock, since the engine may be
+            // late in reporting an expiry.
             None => self.left().is_zero().then(|| self.expiry_reason()),
         }
     }
 
-    /// Why the lease expired, as reported by the engine, or by the clock if that has not happened
-    /// yet.
+    /// Why the lease expired. Returns the reason that the engine reported. Before that report,
+    /// works it out from the deadline and this process's last pause.
     fn expiry_reason(&self) -> LossReason {
         let deadline = self.deadline.load(Ordering::Acquire);
         if deadline == RAN_OUT {
@@ -271,7 +272,7 @@ impl LeaseCell {
         Timestamp::from_nanos(self.deadline.load(Ordering::Acquire))
     }
 
-    /// Until when a release leaves the lock held.
+    /// The end of the minimum hold, if any. A release before that time leaves the lock held.
     pub(crate) fn min_hold_end(&self) -> Option<Timestamp> {
         match self.min_hold_end.load(Ordering::Acquire) {
             0 => None,
@@ -285,10 +286,12 @@ impl LeaseCell {
         self.min_hold_end.store(end, Ordering::Release);
     }
 
-    /// Reports this lease's losses to a group, too.
+    /// Adds this lease to the `LeaseGroup` of its set of keys, which is then told of its losses
+    /// too.
     pub(crate) fn join(&self, group: &Arc<LeaseGroup>) {
         *self.group() = Some(Arc::clone(group));
-        // The group has not heard of an earlier loss, so a past deadline makes it check its leases.
+        // If the lease is already lost, the group has missed the report. Give it a deadline in the
+        // past, which makes it check all its leases.
         let is_lost = self.loss().is_some();
         group.add(if is_lost { Timestamp::default() } else { self.deadline() });
     }
@@ -297,8 +300,8 @@ impl LeaseCell {
         self.group.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Waits until the lease is lost. Each poll checks this by the clock, since a caller that was
-    /// stopped may run before the engine.
+    /// Waits until the lease is lost. Each poll checks the clock, since after the process was
+    /// frozen the caller may run before the engine reports the expiry.
     pub(crate) async fn lost(&self) -> LossReason {
         let ran_out = self.ran_out.load(Ordering::Acquire);
         let mut changed = pin!(self.changed.notified());
@@ -307,8 +310,8 @@ impl LeaseCell {
                 if let Some(reason) = self.loss() {
                     return Poll::Ready(reason);
                 }
-                // The lease may have been restored before this task ran, but it was lost in
-                // between.
+                // The lease expired and was restored before this task ran. Report that expiry
+                // anyway.
                 if self.ran_out.load(Ordering::Acquire) != ran_out {
                     return Poll::Ready(self.reported_reason());
                 }
@@ -330,7 +333,8 @@ impl LeaseCell {
         self.hold_until.store(end.as_nanos(), Ordering::Release);
     }
 
-    /// Reports a loss. The first reason stays, unless the lease expired and was restored.
+    /// Records a loss, and wakes the tasks that wait for one. The first reason is kept, unless it
+    /// was an expiry after which the lease was restored.
     pub(crate) fn lose(&self, reason: LossReason) {
         if self.record_loss(reason) {
             self.announce_loss();
@@ -353,7 +357,7 @@ impl LeaseCell {
         } else {
             let has_run_out = self.deadline.load(Ordering::Acquire) == RAN_OUT;
             let first = if has_run_out { self.reported_reason() } else { reason };
-            // Another thread may have been first.
+            // If another thread has just recorded a loss, keep its reason.
             self.lost.get_or_init(|| match first {
                 LossReason::Released => FinalLoss::Released,
                 other => FinalLoss::Other(Box::new(other)),

@@ -1,4 +1,4 @@
-//! The losses of several leases that one guard holds.
+//! Detects the loss of any of several leases that one guard holds.
 
 use std::{
     future::poll_fn,
@@ -12,10 +12,11 @@ use tokio::sync::Notify;
 
 use crate::{clock, error::Loss};
 
-/// Tells whether one of many leases is lost, without a visit to each at every poll.
+/// Tells whether one of many leases is lost, without checking each of them at every poll.
 ///
-/// A deadline never moves back, and the engine reports every other loss here. So all leases are
-/// held until the earliest deadline that was seen, unless there is a report.
+/// A lease's deadline never gets earlier, and the engine reports every loss other than an expiry
+/// here. So without a report, all leases are held until the earliest deadline found by the last
+/// check.
 #[derive(Debug, Default)]
 pub(crate) struct LeaseGroup {
     state: Mutex<State>,
@@ -52,7 +53,8 @@ impl LeaseGroup {
         &self,
         visit: impl FnOnce() -> Result<Timestamp, Loss>,
     ) -> Result<(), Loss> {
-        // Locked during the visit, so that its result overwrites no report.
+        // Keep the mutex locked during `visit`, so that its result cannot overwrite a loss that is
+        // reported meanwhile.
         let mut state = self.state();
         if clock::now() >= state.held_until {
             state.held_until = visit()?;
@@ -60,8 +62,8 @@ impl LeaseGroup {
         Ok(())
     }
 
-    /// Waits until a lease is lost. Each poll calls `ensure_held`, since a caller that was stopped
-    /// may run before the engine.
+    /// Waits until a lease is lost. Each poll calls `ensure_held`, since after the process was
+    /// frozen the caller may run before the engine reports the expiry.
     pub(crate) async fn lost(&self, ensure_held: impl Fn() -> Result<(), Loss>) -> Loss {
         let mut changed = pin!(self.changed.notified());
         let reports = self.state().reports;
@@ -70,8 +72,8 @@ impl LeaseGroup {
                 if let Err(loss) = ensure_held() {
                     return Poll::Ready(loss);
                 }
-                // The lease may have been restored before this task ran, but it was lost in
-                // between.
+                // A lease may have been lost and restored before this task ran. Report that loss
+                // anyway.
                 if let Some(loss) = self.report_after(reports) {
                     return Poll::Ready(loss);
                 }

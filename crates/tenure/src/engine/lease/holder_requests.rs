@@ -1,9 +1,9 @@
 //! What a holder is told when it extends or revalidates its lease.
 //!
-//! A lease that expired by the local clock need not have gone to another client. Only a request of
-//! the lease's own attempt can create its key. So if the TTL can still be raised, on nodes to which
-//! no such request was under way, the key has been there all the time. `revalidate` asks for that
-//! proof, and the lease is then held again.
+//! A lease that expired by the local clock may still have its key on the servers. Only a request
+//! with the lease's own lock token can create that key. So if a renewal succeeds on nodes where no
+//! such request was still in flight, the key has existed all along. `revalidate` sends such a
+//! renewal, and restores the lease if it succeeds.
 //!
 //! In both functions, the future `renewal` asks the servers to raise the TTL. The future is lazy,
 //! and yields `None` if the holder has released the lease in the meantime.

@@ -13,7 +13,7 @@ use crate::{
 pub(in crate::engine) enum KeyState<E = NodeError> {
     /// The node has the key, or has just released it.
     Ours,
-    /// The node does not have the key, or has not had it without a gap.
+    /// The node does not have the key, or may have been without it for a time.
     Gone,
     /// Another client holds the lock.
     Other(Holder),
@@ -23,7 +23,8 @@ pub(in crate::engine) enum KeyState<E = NodeError> {
     Indeterminate(E),
 }
 
-/// The state that counts for the lease: that on the primary, or on a majority of a quorum.
+/// The key's state that decides about the lease: its state on the primary, or on a majority of a
+/// quorum.
 pub(in crate::engine) type Verdict = KeyState<NodeErrors>;
 
 impl KeyState {

@@ -71,12 +71,13 @@ pub(in crate::engine) enum Purpose {
     Extension(Ttl),
     /// The holder wants to know whether the key has existed since the grant.
     Proof,
-    /// The key may have changed on a node. This does not extend the lease: one that its holder
-    /// renews by hand must end on time.
+    /// A check that the key is still there, since it may have changed on a node. It does not extend
+    /// the lease, because a manually renewed lease must end on time.
     Check,
 }
 
-/// A lease. Dropping it reports to the holder that nothing renews it any longer.
+/// A lease in the table. Dropping the entry reports `EngineStopped` to the holder, unless the lease
+/// has already ended.
 #[derive(Debug)]
 pub(in crate::engine) struct LeaseEntry<D: LeaseDetails> {
     pub(in crate::engine) lease: LeaseState,
@@ -86,9 +87,11 @@ pub(in crate::engine) struct LeaseEntry<D: LeaseDetails> {
     pub(in crate::engine) details: D,
     /// The wait that led to this lease, if there was one. Boxed, since most leases have none.
     pub(in crate::engine) wait: Option<Box<ServedWait>>,
-    /// The longest TTL that the nodes were asked for. Without an answer, they may have set it.
+    /// The longest TTL that the nodes were asked for. A node may have set it even if it did not
+    /// answer.
     requested_ttl: Ttl,
-    /// From when on renewals also raise the TTL of the fence key, until one of them succeeds.
+    /// The time from which renewals also raise the TTL of the fence key. It advances when such a
+    /// renewal succeeds.
     fence_key_due: Timestamp,
     due: Timestamp,
 }
@@ -99,8 +102,9 @@ impl<D: LeaseDetails> LeaseEntry<D> {
         self.lease.lost().is_some() || clock::now() >= self.lease.deadline()
     }
 
-    /// If the holder had waited and its work was cancelled, records that as a timeout in its local
-    /// queue. Returns the report of timeouts that the release should carry to the server, if any.
+    /// Returns the report of timeouts that the release should carry to the server, if any. If the
+    /// holder had waited for the lock and its work was cancelled, first records that as a timeout
+    /// in its local queue.
     pub(in crate::engine) fn record_end_of_hold(&self) -> Option<Timeouts> {
         let ServedWait { queue, waited, had_long_limit } = self.wait.as_deref()?;
         if !self.cell.is_work_cancelled() {
@@ -115,7 +119,8 @@ impl<D: LeaseDetails> LeaseEntry<D> {
         self.cell.lose(LossReason::Released);
     }
 
-    /// When no node can have the key any more, even if the last requests were never answered.
+    /// The time by which the key has expired on every node, even if unanswered requests have raised
+    /// its TTL.
     pub(in crate::engine) fn latest_expiry(&self) -> Timestamp {
         self.lease.deadline() + self.requested_ttl.get()
     }
@@ -155,8 +160,8 @@ impl<D: LeaseDetails> Leases<D> {
         cell.set_hold_until(lease.hold_until());
         cell.set_deadline(lease.deadline(), lease.excuse());
         let due = lease.poll_timeout();
-        // After a hand-over, the fence key has the retention of the client that released the lock,
-        // so the first renewal must set this client's.
+        // After an unconfirmed hand-over, the fence key's TTL follows the retention setting of the
+        // previous holder. So have the first renewal apply this client's retention.
         let fence_key_kept =
             if is_unconfirmed { Duration::ZERO } else { renew_fence_key_every(*policy) };
         let entry = LeaseEntry {
@@ -202,8 +207,8 @@ impl<D: LeaseDetails> Leases<D> {
         match entry.lease.lost() {
             Some(_) if was_lost => {}
             Some(reason) => {
-                // The order matters: a log handler must find the guard invalid, and a woken holder
-                // must find the log written.
+                // Record, log and wake in this order. A log handler must already see the guard as
+                // invalid, and the loss must be logged before the holder wakes up.
                 entry.cell.record_loss(reason.clone());
                 event::lost(entry.cell.key(), &entry.class, reason);
                 entry.cell.announce_loss();
@@ -358,8 +363,8 @@ impl<D: LeaseDetails> Leases<D> {
         });
     }
 
-    /// Applies the verdict on a renewal that was queued at `sent`. A holder's request that was not
-    /// answered changes nothing.
+    /// Updates a lease with the verdict on a renewal that was queued at `sent`. An unknown outcome
+    /// is recorded only for a background renewal, and ignored for other purposes.
     pub(in crate::engine) fn apply(
         &self,
         id: LeaseId,
@@ -401,12 +406,12 @@ impl<D: LeaseDetails> Leases<D> {
     }
 }
 
-/// The fraction of the validity by which a renewal may be sent early to join a batch: 1/36, which
-/// is a twelfth of the renewal interval. So batching adds at most 9 % more renewals.
+/// A renewal may be sent early to join a batch, by at most the validity divided by this number.
+/// That is a twelfth of the renewal interval, so batching adds at most 9 % more renewals.
 const GO_ALONG: u32 = 36;
 
-/// How often a renewal also raises the TTL of the fence key. So that key always outlives the lock
-/// by at least nine tenths of its retention.
+/// The interval at which renewals also raise the TTL of the fence key. It is a tenth of the
+/// retention, so the fence key always outlives the lock by at least the other nine tenths.
 fn renew_fence_key_every(policy: Policy) -> Duration {
     policy.retention.get() / 10
 }

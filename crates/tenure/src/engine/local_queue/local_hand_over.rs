@@ -12,9 +12,9 @@ use crate::clock;
 pub(in crate::engine) struct LocalHandOver(Cell<Option<Timestamp>>);
 
 impl LocalHandOver {
-    /// Starts a period unless one is running, and returns its end. If the lease that was just
-    /// granted ends before then, the next caller should try at once. Afterwards that caller
-    /// competes with other clients, after the usual pause.
+    /// Starts a period of local hand-overs unless one is running, and returns its end. If the lease
+    /// that was just granted ends within the period, the next local caller should try at once.
+    /// Otherwise it pauses as usual, and competes with other clients.
     pub(in crate::engine) fn begin_or_continue(&self) -> Timestamp {
         let end = self.0.get().unwrap_or_else(|| clock::now() + PERIOD);
         self.0.set(Some(end));
@@ -29,6 +29,6 @@ impl LocalHandOver {
     }
 }
 
-/// How long a client passes the lock among its own callers. It is several times the pause after
-/// which the next client takes the lock, so that those pauses cost little.
+/// How long a client passes the lock among its own callers. After each period, the lock is unused
+/// until some client polls. The period is several times that gap, so little time is lost.
 const PERIOD: Duration = Duration::from_millis(50);

@@ -1,9 +1,10 @@
-//! Keeps a successor watch going for a whole local queue.
+//! Watches, on behalf of a whole local queue, whether a hand-over to another client goes unused.
 //!
-//! After a hand-over, the server tells another waiter to watch whether the grant expires unused.
-//! That waiter then names the connection that got the grant as the *suspect*. Under overload, the
-//! waiter leaves before the grant ends. If nobody named the suspect, each queue entry of a stopped
-//! client would waste a grant.
+//! After a hand-over, the server tells another waiter to watch whether the grant expires unused
+//! (the *successor watch*). If it does, that waiter names the connection that got the grant as the
+//! *suspect*, so that the server can skip its waiters. Under overload, the watching waiter leaves
+//! too early, so its local queue keeps the watch. Otherwise each queue entry of a frozen client
+//! would waste a grant.
 
 use std::{
     cell::{Cell, RefCell},
@@ -38,8 +39,9 @@ impl Suspect {
         self.watched.take();
     }
 
-    /// Takes the suspect, for the first attempt after the watched grant has expired. Returns `None`
-    /// before that, and also much later, when the lock may be free for another reason.
+    /// Takes the connection whose watched grant has just expired, so that the next attempt can name
+    /// it to the server. Returns `None` before the expiry, and also long after it, when the lock
+    /// may be free for another reason.
     pub(in crate::engine) fn take(&self) -> Option<Channel> {
         let (suspect, due) = self.watched.borrow_mut().take_if(|(_, due)| *due <= clock::now())?;
         (clock::now().since(due) < RECENT).then_some(suspect)
@@ -51,9 +53,9 @@ impl Suspect {
         self.due().is_some() && !self.has_stand_in.replace(true)
     }
 
-    /// Waits for the watched grant to expire, on behalf of a caller that has left. Returns whether
-    /// the watch is still on, so that another caller should ask now. A request of any other client
-    /// would hand the lock to the suspect again.
+    /// Waits for the watched grant to expire, on behalf of a caller that has left. Returns `true`
+    /// if the grant is still being watched. Another local caller should then ask at once and name
+    /// the suspect, since another client's request would hand the lock to the suspect again.
     pub(in crate::engine) async fn stand_in(&self, timers: &Rc<Timers>) -> bool {
         while let Some(due) = self.due().filter(|due| *due > clock::now()) {
             timers.sleep_until(due).await;

@@ -1,11 +1,13 @@
 //! How often the callers of one local queue ask a slow server.
 //!
-//! A caller that times out costs two scripts. If many clients time out, the server's backlog outgrows
-//! their waits, and every grant comes too late. So after such a call, acquisitions begin only at an
-//! interval that grows with the server's delay. Hundreds of clients then keep that delay short.
+//! A caller that times out costs the server two scripts. If many clients time out, the server's
+//! delay exceeds their timeouts, and every grant comes too late. So after a failed call, new
+//! acquisitions are spaced by an interval that grows with the server's delay. This keeps the delay
+//! short even with hundreds of clients.
 //!
-//! A longer route delays answers too, and no backoff shortens that. So a caller backs off only if the
-//! delay leaves it little time for a hand-over, and not if the delay stays constant or the lock is free.
+//! A slower network route also delays answers, and backing off does not help with that. So a caller
+//! backs off only if the delay leaves it little time for a hand-over. It does not back off if the
+//! delay stays constant, or if the lock is free.
 
 use std::time::Duration;
 
@@ -20,8 +22,8 @@ pub(super) struct Backoff {
     /// Whether an acquisition has sent attempts and ended without the lock, and none has got the
     /// lock since.
     has_failed: bool,
-    /// The server's last delay that was both lasting and too long for a caller's timeout. It counts
-    /// until `slow_until`.
+    /// The server's latest delay that both persisted and was too long for a caller's timeout. It is
+    /// remembered until `slow_until`.
     slow_delay: Duration,
     pub(super) slow_until: Timestamp,
     /// The mean time between the starts of two acquisitions. It doubles with each start, so that a

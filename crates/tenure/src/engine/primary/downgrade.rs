@@ -1,7 +1,8 @@
-//! Turns a writer into a reader.
+//! Downgrades an exclusive lease (the writer) to a share of a read-write lock (the reader).
 //!
-//! The reader's token is the writer's with the terms of a share. Resuming that token downgrades the
-//! lock, and can be repeated. Releasing it frees the lock, whether or not it is downgraded yet.
+//! The reader's lock token is the writer's token with the terms of a share added. A request to
+//! resume the reader's token performs the downgrade, and is safe to repeat. A release of that token
+//! frees the lock, whether or not the downgrade has happened.
 
 use std::{rc::Rc, time::Duration};
 
@@ -101,12 +102,13 @@ impl Downgrade {
                 return result;
             }
             let now = clock::now();
-            // As for a renewal, a pause leaves half of the remaining time.
+            // Pause for at most half of the lease's remaining time, as between retries of a
+            // renewal.
             let longest = (self.deadline.since(now) / 2).max(MIN_PAUSE);
             let pause = backoff.next_delay(random::jitter()).min(longest);
             self.primary.context.timers.sleep_until((now + pause).min(self.deadline)).await;
-            // Past the deadline, the key may have expired, and a late request may have set it
-            // again.
+            // Stop at the writer's deadline. After it, the key may have expired and been set again
+            // by a late request, so a success would not show that the lock was held throughout.
             if clock::now() >= self.deadline {
                 return result;
             }

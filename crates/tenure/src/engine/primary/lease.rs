@@ -33,11 +33,12 @@ impl PrimaryLease {
         Self { cleanup, is_resumed, was_denied: false, watch: None, _in_use: in_use }
     }
 
-    /// Judges the node's answer to a renewal. A key with this lease's token counts as gone if it
-    /// may have been absent for a time, since another client may have held the lock in between.
+    /// Interprets the node's answer to a renewal. Even a key with this lease's token counts as gone
+    /// if it may have been absent for a time, since another client may have held the lock in
+    /// between.
     ///
-    /// After an expiry, the key may have ended unnoticed, and a request that was still on its way
-    /// may have created it again.
+    /// That is so if the node has ever denied having the key. It is also so if the lease has
+    /// expired and a delayed acquire request may have created the key again.
     pub(super) fn judge(&mut self, state: KeyState, has_run_out: bool) -> KeyState {
         self.was_denied |= state.is_denial();
         let may_be_new = self.was_denied || has_run_out && self.may_have_late_requests();

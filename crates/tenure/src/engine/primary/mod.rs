@@ -1,8 +1,9 @@
-//! The protocol of one primary: a server, a cluster, the primary that sentinels name, or a table.
+//! The protocol for a single node: a server, a cluster, the primary that sentinels name, or a
+//! store.
 //!
 //! The node's answer decides, so nothing here counts votes. A caller that must wait joins a queue
-//! on the node, and a release hands the lock to the first live waiter. Only this protocol has
-//! shares, and has the node watch the keys of its leases.
+//! on the node, and a release hands the lock to the first live waiter. Only this protocol supports
+//! shares, and asks the node to report changes to the keys of its leases.
 
 mod acquire;
 mod downgrade;
@@ -70,7 +71,8 @@ impl Protocol for PrimaryProtocol {
             let Some(primary) = follower.upgrade() else { return };
             let leases = primary.leases.with_keys(has_moved);
             leases.iter().for_each(|id| primary.leases.renew_at_once(*id));
-            // A link that has only reconnected keeps its watches.
+            // Set up the key watches again only if locks have moved to another server. A link that
+            // has only reconnected keeps its watches.
             let moves = primary.node.moves();
             if primary.moves.replace(moves) != moves {
                 leases.into_iter().for_each(|id| primary.watch_later(id));

@@ -1,14 +1,15 @@
 //! The queue poller: polls for many queued waiters in one request.
 //!
-//! A waiter is notified of its turn, and its timer only covers lost notifications. With ten
-//! thousand waiters these timers would cause hundreds of scripts per second, nearly all of which
-//! would find nothing new. So the queue poller runs the timers, and wakes a waiter only when it may
-//! acquire.
+//! The server notifies a waiter when it gets the lock, so waiters poll only in case a notification
+//! is lost. With ten thousand waiters, separate polls would cause hundreds of scripts per second,
+//! nearly all of which would find nothing new. So the queue poller polls for them, and wakes a
+//! waiter only when it may acquire.
 //!
 //! One script polls for up to 64 waiters that are due, or due soon. A client's first waiter for a
 //! lock polls soon after each lease ends, and the others later, by their position. A poll grants
-//! nothing and changes no place, so it cannot break the protocol. The waiter itself makes only the
-//! last try of its wait, and the poll of a successor watch.
+//! nothing and does not reorder the queue, so it cannot break the protocol. Unless it is woken to
+//! acquire, a waiter sends its own request only at its deadline, or to check whether a hand-over
+//! went unused (a *successor watch*).
 
 use std::{
     cell::{Cell, RefCell},
@@ -51,9 +52,9 @@ pub(super) struct QueuePoller {
     acquiring: Rc<OpenCount>,
     local_queues: Rc<LocalQueues>,
     parked: RefCell<HashMap<u64, Parked>>,
-    /// The ids of the parked waiters of each lock. A lock's first waiter polls soon after each
-    /// lease that it has seen should end, whatever its position in the queue, so the others can
-    /// poll rarely.
+    /// The ids of the parked waiters of each lock. The first of them polls soon after the holder's
+    /// lease is due to end, whatever its position in the server's queue. So the others can poll
+    /// rarely.
     by_lock: RefCell<BTreeSet<(LockKey, u64)>>,
     /// When to poll for which waiter, earliest first. Waiters with a poll in progress are not in
     /// it.
@@ -93,21 +94,23 @@ struct Parked {
 impl Parked {
     /// Sets and returns the time of the next poll, after a reply that suggests `next`.
     fn plan(&mut self, next: Timestamp) -> Timestamp {
-        // If the reply is late, this process may have been stopped, and the waiter skipped. The
-        // request is repeated only once, since the node may be overloaded instead.
+        // If the reply is late, this process may have been frozen, and the server may have skipped
+        // the waiter meanwhile. So poll again at once, but not twice in a row, since the node may
+        // just be overloaded.
         let now = clock::now();
         let time_to_answer = self.waiter.grant_ttl().get().min(PROVISIONAL_TTL);
         self.repeats = !self.repeats && now.since(self.asked) > time_to_answer / 2;
-        // A poll that would come after the deadline is planned well beyond it. The waiter has left
-        // by then, so that poll is sent only if this process is stopped meanwhile.
+        // If the next poll would come after the deadline, plan it so late that no batch takes it
+        // early. The waiter has left by then, so the poll is sent only if this process is frozen
+        // meanwhile.
         let next = if next < self.deadline { next } else { self.deadline + 2 * MAX_AHEAD };
         self.due = if self.repeats { now } else { next };
         self.due
     }
 
-    /// Makes the node watch the key for the head of the queue, since no message reports that a lock
-    /// was deleted by hand, or released by another library. Returns false if the head must poll
-    /// often instead. `is_foreign`: a client of another library has the lock.
+    /// Asks the node to watch the lock's key for the first waiter in the queue, since no message
+    /// reports a deletion by hand or another library's release. Returns false if the waiter must
+    /// poll often instead. `is_foreign` says whether another library holds the lock.
     fn is_watched(&mut self, is_foreign: bool, link: &dyn Link) -> bool {
         if self.watch.is_some() {
             return true;
@@ -169,10 +172,10 @@ impl QueuePoller {
     }
 
     /// Sleeps until it is time to try again, or until the waiter is notified. Returns the fencing
-    /// token of a hand-over, if that is what it was notified of.
+    /// token if the notification was of a hand-over to this waiter.
     ///
-    /// With `parking`, the poller polls for the waiter from `next` on. The waiter itself makes the
-    /// last attempt, exactly at its deadline.
+    /// With `parking`, the poller polls on the waiter's behalf from `next` on. The waiter itself
+    /// makes the last attempt, exactly at its deadline.
     pub(super) async fn pause(
         &self,
         request: &AcquireRequest,
@@ -210,12 +213,13 @@ impl QueuePoller {
                 WaiterEvent::Granted(fencing_token) => return Some(fencing_token),
                 WaiterEvent::SuccessorWatch { grant_ttl_ms, granted } => {
                     let key = &request.key;
-                    // A waiter that watches a hand-over polls by itself, since its request must
-                    // name the client that may have left the grant unused.
+                    // The server asks this waiter to check whether a hand-over goes unused. So it
+                    // leaves the poller, since only its own request can name the client that got
+                    // the grant.
                     let own_poll = if registration.take().is_some() { next } else { until };
                     if granted == Channel::nobody() {
-                        // The lock was left free for other libraries. Their turn ends when one of
-                        // them takes it.
+                        // The server has left the lock free, to give other libraries a chance.
+                        // Watch the key, so that the waiter learns when one of them takes it.
                         let watch = watch_for(waiter, key.clone(), Awaited::Change);
                         self.link(key).watch(&watch);
                         drop(turn_of_others.replace(watch));
@@ -225,12 +229,14 @@ impl QueuePoller {
                     let now = clock::now();
                     let is_share = waiter.token().share().is_some();
                     if !is_share {
-                        // The lock has moved on, so only the latest grant can expire unused.
+                        // There has been a newer hand-over, so forget the client that got the
+                        // previous one. Only the latest grant can expire unused.
                         drop(waiting.take_suspect());
                     }
                     until =
                         waiting.handle_successor_watch(now, grant_ttl_ms, granted).unwrap_or(now);
-                    // Several shares can be provisional at once, and each may end unconfirmed.
+                    // Several shares can be handed over at once, and any of them may expire unused.
+                    // So a waiter for a share must not postpone the poll that it had planned.
                     if is_share {
                         until = until.min(own_poll);
                     }
@@ -261,7 +267,8 @@ impl QueuePoller {
         };
         let Some(next) = parked.get_mut(&next_id) else { return };
         let due = leaving.due.max(clock::now() + MAX_AHEAD);
-        // A due time in the past belongs to a poll in progress, whose answer plans the next.
+        // Only move the next waiter's poll earlier. If that poll is in progress, its due time is in
+        // the past and stays unchanged, since the answer plans the following one.
         if due < next.due {
             self.due.remove(next.due, next_id);
             next.due = due;
@@ -285,16 +292,19 @@ impl QueuePoller {
         }
     }
 
-    /// Returns when the poller must wake up: when the first poll is due. With several acquisitions,
-    /// it also wakes often enough to notice that this process was stopped. If the server skips this
-    /// client's waiters, only the first gets a message, and that waiter need not be parked.
+    /// Returns when the poller must wake up, which is normally when the first poll is due.
+    ///
+    /// With several acquisitions in progress, it sleeps at most `MAX_SLEEP`, to detect that this
+    /// process was frozen. The server may then have skipped this client's waiters, and it tells
+    /// only the first of them, which may not be one that the poller serves.
     fn next(&self, now: Timestamp) -> Timestamp {
         let longest = if self.acquiring.get() > 1 { MAX_SLEEP } else { Duration::MAX };
         self.due.first().min(now + longest)
     }
 
-    /// Makes all polls due now. This process was stopped, perhaps for longer than a provisional
-    /// grant, so its waiters may have been skipped, and only the first of them is notified.
+    /// Makes all polls due now. Called after this process was frozen: a hand-over may have expired
+    /// unused, so the server may have skipped this client's waiters, and it notifies only the first
+    /// of them.
     fn poll_for_all(&self, now: Timestamp) {
         let mut parked = self.parked.borrow_mut();
         for (at, id) in self.due.take_until(Timestamp::MAX, usize::MAX, |_, _| true) {
@@ -332,7 +342,7 @@ impl QueuePoller {
             Some((id, Poll { key, token, entry }))
         };
         let mut polls: Vec<_> = taken.into_iter().filter_map(poll).collect();
-        // Sorted by lock, since a node reads each lock only once.
+        // Sort by lock, so that the node needs to read each lock only once.
         polls.sort_by(|(_, one), (_, other)| one.key.cmp(&other.key));
         polls
     }
@@ -419,7 +429,8 @@ impl Batch for Polls {
     }
 
     fn answered(&self, (id, _): Self::Item, answer: Result<PollAnswer, NodeError>) {
-        // The waiter's own attempt finds out what is wrong, and whether to keep waiting.
+        // Treat an error as `Go`, which wakes the waiter. Its own attempt then finds out what is
+        // wrong, and whether to keep waiting.
         self.0.answer(id, &answer.unwrap_or(PollAnswer::Go));
     }
 }
@@ -438,8 +449,8 @@ const MAX_IN_A_BATCH: usize = 64;
 /// at once, and how long other requests wait behind them.
 const MAX_CALLS: usize = 8;
 
-/// The fraction of its pause by which a poll may be sent early to join a batch: 1/16. So batching
-/// adds at most 7 % more polls, and a foreign holder is polled at most 11 times a second.
+/// A poll may be sent early to join a batch, by at most its pause divided by this number. So
+/// batching adds at most 7 % more polls, and a foreign holder is polled at most 11 times a second.
 const GO_ALONG: u32 = 16;
 
 /// The longest time by which a poll is sent early to join a batch. One request per second is cheap
@@ -449,8 +460,9 @@ const MAX_AHEAD: Duration = Duration::from_secs(1);
 /// The longest sleep while several acquisitions are in progress.
 const MAX_SLEEP: Duration = Duration::from_millis(500);
 
-/// If a sleep takes this much longer than planned, the process was stopped. This detects every stop
-/// that is as long as the shortest provisional grant.
+/// If a sleep takes this much longer than planned, the process counts as having been frozen. With
+/// sleeps of at most `MAX_SLEEP`, this detects every freeze as long as `PROVISIONAL_TTL`, the time
+/// that a waiter usually has to confirm a hand-over.
 const OVERSLEPT: Duration = Duration::from_millis(300);
 
 #[cfg(test)]

@@ -1,12 +1,12 @@
 //! Repeats recent releases after their locks have moved to another server, as in a failover.
 //!
-//! A primary confirms a release before its replicas have it, and a replaced primary takes writes
-//! until its clients hear of the failover. The new primary then still has the key, and would keep
-//! everybody from the lock for the rest of its TTL.
+//! A primary confirms a release before its replicas have it, and a replaced primary accepts writes
+//! until its clients hear of the failover. So the new primary may still have the released key,
+//! which would block the lock for the rest of its TTL.
 //!
-//! A repetition is harmless: it names a token that no attempt uses again, so it takes the lock from
-//! no later holder. It is the same request, so it also removes the token from the queue, and serves
-//! what is left of a minimum hold.
+//! Repeating a release is harmless: its lock token is never used again, so it cannot take the lock
+//! from a later holder. Like the original request, the repetition also removes the token from the
+//! queue, and applies what is left of a minimum hold.
 
 use std::{
     cell::{Cell, RefCell},
@@ -42,9 +42,11 @@ struct RecentRelease {
 
 impl PrimaryProtocol {
     /// Keeps an answered release, to repeat it after a failover. Its key would have expired at
-    /// `expiry`. An unanswered release must not be kept: a repetition could overtake it, and the
-    /// holder would be told that its key was gone. `moves` is the value of
-    /// [`PrimaryProtocol::moves`] when the release was first sent.
+    /// `expiry`. `moves` is the value of [`PrimaryProtocol::moves`] when the release was first
+    /// sent.
+    ///
+    /// Do not pass an unanswered release: its repetition could arrive first, and the holder would
+    /// be told that its key was gone.
     pub(super) fn remember(self: &Rc<Self>, release: &ops::Release, expiry: Timestamp, moves: u64) {
         if !self.may_fail_over() {
             return;
@@ -74,8 +76,8 @@ impl PrimaryProtocol {
         task::spawn(Rc::clone(self).repeat(moved.cloned().collect()));
     }
 
-    /// Whether this client could learn of a failover, which only sentinels and clusters report. Any
-    /// address may turn out to lead to a cluster.
+    /// Whether this client could learn of a failover, which only sentinels and clusters report. An
+    /// address given as a single server qualifies once it turns out to lead to a cluster.
     fn may_fail_over(&self) -> bool {
         let Address::Server(address) = &self.address else { return false };
         !matches!(address.topology, Topology::Single)
@@ -83,7 +85,8 @@ impl PrimaryProtocol {
     }
 
     /// Sends releases again, a few at a time, so that renewals do not wait behind thousands.
-    /// Closing the client does not wait for them, since their holders were told that they are done.
+    /// Closing the client does not wait for these repetitions, since the releases were already
+    /// confirmed.
     async fn repeat(self: Rc<Self>, releases: Vec<RecentRelease>) {
         let repeat_one = async |recent: &RecentRelease| {
             let pending = PendingRelease {
@@ -99,9 +102,9 @@ impl PrimaryProtocol {
         }
     }
 
-    /// Frees the memory once no release is needed. The client does not count as in use meanwhile:
-    /// for [`MAX_AGE`] after its last request, even an idle node follows the failovers that it
-    /// hears of.
+    /// Frees the kept releases once none is needed. This task need not mark the node as in use:
+    /// even an idle node handles the failovers that it hears of, for [`MAX_AGE`] after its last
+    /// request.
     async fn forget_releases(self: Rc<Self>) {
         while clock::now() < self.recent.needed_until.get() {
             self.context.timers.sleep_until(self.recent.needed_until.get()).await;
@@ -114,9 +117,9 @@ impl PrimaryProtocol {
 /// replaced within 35 s.
 const MAX_AGE: Duration = Duration::from_secs(60);
 
-/// The most releases that are kept, in about 2 MB. The new primary lacks the *first* releases after
-/// its promotion, so they must stay until the client hears of it: this is enough for two seconds at
-/// 4 000 releases a second.
+/// The most releases that are kept, in about 2 MB. Releases that still go to the old primary after
+/// a failover must be kept until the client hears of that failover. This is enough for two seconds
+/// at 4 000 releases a second.
 const MAX_KEPT: usize = 8_192;
 
 /// How many releases are repeated at a time. A server answers that many within about a millisecond.

@@ -30,19 +30,20 @@ impl Releasing for PrimaryProtocol {
         let Some(entry) = self.leases.remove(lease) else { return };
         let outcome = ReleaseOutcome::new(&entry, reply);
         let cleanup = entry.details.cleanup_at_release();
-        // Only the release of a former waiter reports timeouts, so that other releases can be
-        // batched.
+        // Report callers' timeouts only if this holder had waited in the server's queue. Other
+        // releases carry no report, so that they can be batched.
         let timeouts = entry.record_end_of_hold().filter(|_| !cleanup.entries.is_empty());
         let release = ops::Release { cleanup, timeouts, ..release_of(&entry) };
         let mut until = entry.latest_expiry();
         if entry.details.may_have_late_requests() {
-            // A late request could set the key again after its expiry.
+            // A delayed acquire request could set the key again after it has expired, so keep
+            // retrying the release for longer.
             until = until.max(clock::now() + LATEST_ARRIVAL);
         }
         let mut pending = Pending { recipient: Rc::clone(&self.node), release, until };
         let moves = self.moves.get();
-        // End the lease before sending, since a table in memory frees the lock at once, and the
-        // guard may still exist.
+        // End the lease before sending the release. An in-memory node frees the lock at once, and
+        // the guard must not look valid after that.
         entry.settle();
         let first = pending.send_first();
         let in_progress = self.context.releases.begin();
@@ -95,7 +96,8 @@ impl Releasing for PrimaryProtocol {
         let primary = Rc::clone(self);
         Box::pin(async move {
             let answer = answer.await?;
-            // The TTL of the key is not known.
+            // Keep the release for a failover as long as possible, since the key's TTL is not
+            // known.
             primary.remember(&release, Timestamp::MAX, moves);
             if answer.next == Next::More {
                 primary.serve_queue(&release).await;
@@ -200,8 +202,9 @@ impl PrimaryProtocol {
         }
         drop(in_progress);
         if is_left_free {
-            // The next waiter should have polled by then. If it died, this release serves the one
-            // behind it.
+            // The lock was left free to give other libraries a chance. Send the release again a
+            // little later: if the next waiter has died instead of polling, that hands the lock to
+            // the one behind it.
             self.context.timers.sleep_until(clock::now() + LEFT_FREE_CHECK).await;
             _ = pending.send().await;
         }
@@ -231,9 +234,9 @@ impl PrimaryProtocol {
 }
 
 /// How long after leaving a lock free for other libraries to check whether it has a holder again.
-/// Their turn has ended by then.
+/// By then, the time reserved for those libraries is over.
 const LEFT_FREE_CHECK: Duration = Duration::from_millis(400);
 
-/// The longest time that `serve_queue` goes on. Each request removes dead waiters, so only a server
-/// that lies needs this limit.
+/// The longest time that `serve_queue` goes on. Each request removes dead waiters, so the loop ends
+/// by itself unless the server misbehaves.
 const MAX_SERVING: Duration = Duration::from_secs(10);

@@ -27,7 +27,8 @@ impl PrimaryProtocol {
     pub(super) async fn renew_leases(self: Rc<Self>) {
         loop {
             let mut due = self.leases.next_due(&self.context.timers).await;
-            // A script renews either whole locks, or the shares of one lock.
+            // Group the renewals, since one script renews either exclusive locks, or the shares of
+            // a single lock.
             due.sort_by_cached_key(|renewal| shared_lock(renewal).cloned());
             for alike in due.chunk_by(|one, other| shared_lock(one) == shared_lock(other)) {
                 let are_shares = alike.first().and_then(shared_lock).is_some();

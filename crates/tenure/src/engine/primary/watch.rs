@@ -49,9 +49,9 @@ impl ToWatch {
 }
 
 impl PrimaryProtocol {
-    /// Plans to watch the key of a lease that was just granted, restored or moved, and ends its
-    /// earlier watch. Skips leases with a short TTL, whose renewals notice a change as quickly, and
-    /// shares, since the key says nothing about a single share.
+    /// Schedules a watch on the key of a lease that was just granted, restored or moved, and ends
+    /// its earlier watch. A lease with a short TTL gets none, since its renewals notice a change as
+    /// quickly. Nor does a share, since the lock's key says nothing about a single share.
     pub(super) fn watch_later(&self, id: LeaseId) {
         self.leases.with(id, |entry| {
             entry.details.watch = None;
@@ -65,7 +65,8 @@ impl PrimaryProtocol {
     /// Watches leases that have been held for a while, for as long as the engine runs.
     pub(super) async fn watch_keys(self: Rc<Self>) {
         loop {
-            // Waking up for many at once is cheaper, and most leases are released long before.
+            // Sleep for at least `MIN_PAUSE`, so that one wake-up handles many leases. Most of them
+            // are released by then anyway.
             let next = self.to_watch.first().await.max(clock::now() + MIN_PAUSE);
             self.context.timers.sleep_until(next).await;
             for id in self.to_watch.take_due(clock::now()) {
@@ -87,7 +88,8 @@ impl PrimaryProtocol {
         self.leases.with(id, |entry| entry.details.watch = is_kept.then_some(watch));
     }
 
-    /// Checks whether a lease still has its key. Without an answer, the next watch reads it again.
+    /// Checks whether a lease still has its key, and watches the key again if so. If the outcome is
+    /// unknown, schedules a later watch, which reads the key again.
     async fn check_key(self: Rc<Self>, id: LeaseId) {
         match self.renew_now(id, Purpose::Check).await {
             Some(Verdict::Ours) => self.watch(id),

@@ -1,8 +1,8 @@
 //! An acquisition at several nodes, which vote and have no queue.
 //!
-//! Each attempt is a `Round` with a new token. A release writes the lease's fencing token to every
-//! node, so all have the same last fencing token (their *counter*), and the next attempt takes one
-//! round trip.
+//! Each attempt is a `Round` with a new lock token. A release writes the lease's fencing token to
+//! every node, so that all have the same last fencing token (their *counter*). They then grant the
+//! same next one, so the next attempt needs only one round trip.
 
 use std::{rc::Rc, sync::Arc, time::Duration};
 
@@ -218,8 +218,9 @@ impl QuorumAcquisition<'_> {
         let round = Round::begin(self.protocol, self.request, self.token.clone(), proposal, limit);
         let round = self.round.insert(round);
         self.sent = round.attempt.sent();
-        // The longest time for which a refusing key may be taken for a rival's vote. Most of the
-        // wait must remain for the vote of a slow node.
+        // A key that refuses this attempt may belong to a rival attempt, which will soon undo it.
+        // Assume so only for keys seen for less than `max_age`, so that most of the wait remains
+        // for the vote of a slow node.
         let max_age = match waiting.left(self.sent) {
             _ if self.request.wait == ONE_ATTEMPT => LAST_TRY / 4,
             Some(left) => left.saturating_sub(LAST_TRY) / 4,
@@ -249,8 +250,8 @@ impl QuorumAcquisition<'_> {
 
     /// When to try again after a refusal; `None` to give up.
     fn next_try(&mut self, held: &Held, progress: &mut Progress<'_>) -> Option<Timestamp> {
-        // The vote is split: this attempt has some of the votes, and so have others. Possibly
-        // nobody holds the lock.
+        // The votes are split between this attempt and its rivals, so possibly nobody holds the
+        // lock. Retry by the rule for split votes, instead of waiting for a holder.
         if let Some(round) = &self.round
             && round.attempt.is_split()
             && !self.refusers.are_lasting(&round.attempt)
@@ -262,9 +263,9 @@ impl QuorumAcquisition<'_> {
         Some(longest.map_or(next, |pause| next.min(clock::now() + pause)))
     }
 
-    /// Whether the attempt failed from contention: a majority has answered, and only a rival's new
-    /// key has denied it that majority. If the key was seen before, the failed nodes are to blame
-    /// instead, since they could outvote it.
+    /// Whether the attempt failed from contention and not from an outage: a majority has answered,
+    /// but a rival's new key has refused it. If the refusing keys were seen before, it counts as an
+    /// outage, since the failed nodes could have outvoted them.
     fn has_lost_to_rival(&mut self, failure: &NoQuorum) -> bool {
         let Some(round) = &self.round else { return false };
         let is_new = self.refusers.record(&round.attempt).is_zero();
@@ -272,8 +273,8 @@ impl QuorumAcquisition<'_> {
         is_new && failure.failed.len() + quorum.needed() <= quorum.nodes()
     }
 
-    /// Decides what follows when it is unknown whether the lock is free. `held` is a holder that it
-    /// may help to wait for.
+    /// Decides what follows when it is unknown whether the lock is free. `held` is the holder that
+    /// some nodes named, if its release could give this caller a majority.
     fn after_failure(
         &mut self,
         failure: NoQuorum,
@@ -307,9 +308,9 @@ impl QuorumAcquisition<'_> {
         }
     }
 
-    /// Fails the acquisition if the nodes are a primary with its replicas, and so no quorum. If
-    /// only some are known to be replicas, retries once, since the first attempt may have failed
-    /// before all had answered.
+    /// Detects addresses that are a primary and its replicas, and not a quorum. Fails the
+    /// acquisition if the replicas leave no majority. If fewer replicas are known, retries once,
+    /// since the attempt may have failed before all nodes had answered.
     fn among_replicas(&mut self, failure: &NoQuorum) -> Option<Decision> {
         let voters = &self.protocol.voters;
         let is_replica = |error: &NodeError| error.kind() == NodeErrorKind::ReadOnly;
@@ -360,8 +361,9 @@ fn may_change(quorum: Quorum, failure: &NoQuorum) -> bool {
     quorum.nodes().saturating_sub(permanent) >= quorum.needed()
 }
 
-/// Whether there may be a majority once the ineligible nodes vote. That includes nodes without an
-/// answer, since the others may have decided the attempt before it arrived.
+/// Whether a later attempt may get a majority once the ineligible nodes can vote again. Nodes that
+/// have not answered are assumed to grant, since the others may have decided the attempt before
+/// their answers arrived.
 fn may_agree(failure: &NoQuorum) -> bool {
     let errors = || failure.failed.iter();
     let ineligible = errors().filter(|error| error.is_ineligible()).count();

@@ -11,7 +11,7 @@ pub(super) enum AttemptResult {
     Free,
     /// The value at the key is not a lock. Nothing was changed, and waiting would not help.
     NotALock(Holder),
-    /// The outcome is unknown. With the holder that some nodes named, if their votes would have
-    /// made a majority: it may help to wait for that holder.
+    /// The outcome is unknown. Includes the holder that some nodes named, if their votes would have
+    /// completed a majority, since waiting for that holder may then help.
     Indeterminate(NoQuorum, Option<Held>),
 }

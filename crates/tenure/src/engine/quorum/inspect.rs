@@ -86,9 +86,9 @@ impl QuorumProtocol {
     }
 }
 
-/// The state of the lock on a majority of all nodes; `None` if that depends on the nodes that have
-/// not answered. It is reported as free if no holder can have a majority: a client with fewer nodes
-/// is about to release them, or to lose them.
+/// Merges the nodes' inspections into the lock's state on a majority. Returns `None` if that
+/// depends on nodes that have not answered. If no holder can have a majority, the lock is reported
+/// as free, since keys on a minority will soon be released or expire.
 pub(in crate::engine) fn merge_inspections(
     quorum: Quorum,
     mut inspections: Vec<Inspection>,
@@ -118,8 +118,9 @@ pub(in crate::engine) fn merge_inspections(
         .map(|one| one.last_number.filter(|last| holder.is_some() || is_near(last, one)))
         .collect();
     counters.sort_unstable();
-    // Every node of the majority knows the holder's fencing token. A larger one comes from a node
-    // outside that majority.
+    // If the lock is held, take the largest fencing token that a majority has reached, which is the
+    // holder's. A larger one comes from a node outside that majority. If the lock is free, take the
+    // largest that is not far ahead of its node's clock.
     let rank = if holder.is_some() { quorum.needed() } else { 1 };
     let last_fencing_token =
         counters.len().checked_sub(rank).and_then(|index| counters.get(index).copied().flatten());

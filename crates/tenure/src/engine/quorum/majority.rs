@@ -7,12 +7,12 @@ use crate::{
     error::{NodeError, NodeErrors},
 };
 
-/// Merges the states of all nodes. Unreachable nodes are part of the total, since two disjoint
-/// majorities of the reachable ones could exist.
+/// Merges the states of a lease's key on all nodes into one verdict. A majority is counted of all
+/// nodes, including unreachable ones, since otherwise two disjoint majorities could exist.
 ///
-/// The verdict is "gone" or "other" once so many nodes lack the lease's key that a majority is
-/// impossible, according to what most of them have. It is "already released" if a majority has
-/// released the key, but too few of them through this release.
+/// Once so many nodes lack the key that a majority is impossible, the verdict is `Gone` or `Other`,
+/// whichever more of them report. It is `AlreadyReleased` if too few nodes have released the key
+/// through this release, but they make a majority together with those that had released it earlier.
 #[derive(Debug)]
 pub(super) struct MajorityCount {
     quorum: Quorum,
@@ -86,8 +86,8 @@ impl MajorityCount {
         if !is_certain && open > 0 {
             return None;
         }
-        // If all have answered, at least one failed: otherwise one of the results above would
-        // apply.
+        // The verdict is unknown, so return the nodes' errors. If all have answered, there is at
+        // least one error, or one of the cases above would apply.
         NodeErrors::of(self.failed.iter().cloned()).map(Verdict::Indeterminate)
     }
 }

@@ -54,7 +54,7 @@ pub(super) struct QuorumProtocol {
     context: EngineContext,
     voters: Rc<Voters>,
     leases: Leases<QuorumLease>,
-    /// When each lease is next checked, to repair its key on nodes that lack it.
+    /// When each lease is next checked, so that its key can be set again on nodes that lack it.
     checks: DueTimes<LeaseId>,
     pace: RenewalPace,
     shared_locks: SharedLocks,

@@ -1,8 +1,8 @@
 //! The nodes that have yet to answer a release or an undo.
 //!
-//! Once a majority is rid of the key, the lock is free. The other nodes still get their releases,
-//! but `close` succeeds without them. Those releases count as open undos in flow control instead,
-//! which stops further attempts at a node before they fill the memory.
+//! Once a majority has released the key, the lock is free. The other nodes still get their
+//! releases, but `close` succeeds without their answers. Flow control counts those releases as open
+//! undos, so that a hung node gets no new attempts before its releases fill the memory.
 
 use std::{
     cell::{Cell, RefCell},

@@ -1,11 +1,12 @@
 //! Shares a busy lock with other libraries.
 //!
-//! Their releases send no notification. If their holder asks again at once, the lock is free for
-//! only one round trip, which polls at the usual pace nearly always miss. So a waiter *races* when
-//! it sees the lock pass from one foreign holder to the next: its pauses start again at 1 ms.
+//! Their releases send no notification. If their holder acquires again at once, the lock is free
+//! for only one round trip, which polls at the usual pace nearly always miss. So when a waiter sees
+//! the lock pass from one foreign holder to the next, it polls fast (a *race*), with pauses that
+//! start at 1 ms.
 //!
-//! Racing always would starve the other library, which polls slowly. So a waiter races only once
-//! that library has had the lock for as long as the clients of tenure had it before.
+//! Constant fast polling would starve the other library, which polls slowly. So a waiter races only
+//! once that library has had the lock for as long as the clients of tenure had it before.
 
 use std::{cell::RefCell, time::Duration};
 
@@ -38,8 +39,8 @@ impl SharedLocks {
         self.record_tenure(key);
     }
 
-    /// Records who has refused a waiter. Returns the longest pause before its next attempt, if there
-    /// is a limit.
+    /// Records the holder that an attempt has found. Returns an upper limit for the pause before
+    /// the next attempt, if sharing the lock with another library calls for one.
     pub(super) fn record_refusal(&self, key: &LockKey, holder: &Holder) -> Option<Duration> {
         if !holder.is_foreign() {
             self.record_tenure(key);
@@ -76,7 +77,8 @@ impl SharedLock {
         now.since(self.last_seen) < RETENTION
     }
 
-    /// Counts the time since the last observation for the side that had the lock then.
+    /// Adds the time since the last observation to the holding time of whoever had the lock then:
+    /// tenure's clients, or other libraries.
     fn advance(&mut self, now: Timestamp) {
         let elapsed = now.since(self.last_seen);
         self.last_seen = now;

@@ -9,7 +9,8 @@ use crate::{engine::lease::KeyState, node::PendingCleanup};
 pub(super) struct NodeHold {
     /// What the acquisition may have left at the node, for the release to clean up.
     pub(super) cleanup: PendingCleanup,
-    /// When the node first reported that it has the key. `None` if it has reported losing it since.
+    /// When the node first reported that it has the key. `None` if it never has, or has lost the
+    /// key since.
     since: Option<Timestamp>,
     /// Whether a request to set the key is unanswered, so that it may still arrive.
     pub(super) is_unsure: bool,
@@ -72,12 +73,13 @@ impl NodeHold {
 /// Which nodes have the key of a lease, and which have had it without a gap.
 ///
 /// At every moment a majority of the nodes must have had the key; otherwise another client may have
-/// held the lock in between. So a node that got its key later counts only once a majority
-/// has confirmed a renewal that was sent after that. `testing/models/src/repair.rs` refutes simpler rules.
+/// held the lock in between. So a node that got its key later counts toward the majority only once
+/// a majority has confirmed a renewal sent after that. The model in `testing/models/src/repair.rs`
+/// shows that simpler rules are unsafe.
 ///
-/// A node that was asked along with the others counts like them if it granted after the attempt was
-/// decided, but within its time limit. This assumes that the others kept their keys during that
-/// short time.
+/// One exception is a node whose grant arrives after the attempt was decided, but within the
+/// attempt's time limit. It counts at once, which assumes that the other nodes kept their keys
+/// during that short time.
 #[derive(Debug)]
 pub(super) struct Placement {
     pub(super) holds: Box<[NodeHold]>,
@@ -91,11 +93,11 @@ impl Placement {
         Self { holds: holds.into(), proved_at: now }
     }
 
-    /// Evaluates the state that a node reported at `now`, when asked to renew the lease.
+    /// Records a node's answer to a renewal, received at `now`, and returns the state to count as
+    /// its vote.
     ///
-    /// After an expiry, the key may have ended on the node unnoticed, and a request that was still
-    /// on its way may have created it again. So then a node counts only if no such request can
-    /// exist.
+    /// A key that the node got after `proved_at` counts as gone. So does a key of an expired lease,
+    /// if a delayed request may have created it again after it expired on the node.
     pub(super) fn renewed(
         &mut self,
         now: Timestamp,
@@ -124,12 +126,14 @@ impl Placement {
         self.proved_at = self.proved_at.max(sent);
     }
 
-    /// Whether the key is unconfirmed at this node, and no pending reply can confirm it.
+    /// Whether this node is not known to have the key, and no request to set it there is being
+    /// awaited.
     pub(super) fn lacks_key(&self, node: NodeId) -> bool {
         self.holds.get(node.0).is_some_and(|hold| hold.since.is_none() && !hold.is_awaited)
     }
 
-    /// Whether the node had the key, but does not count yet or may have restarted since.
+    /// Whether the node has reported having the key, but needs another check: it does not count
+    /// toward the majority yet, or may have restarted since.
     pub(super) fn is_unproved(&self, node: NodeId) -> bool {
         let Some(hold) = self.holds.get(node.0) else { return false };
         hold.since.is_some_and(|since| hold.is_doubted || since > self.proved_at)
@@ -142,7 +146,7 @@ impl Placement {
         }
     }
 
-    /// Records that the node is asked for the key again.
+    /// Records that a request to set the key again is being sent to the node.
     pub(super) fn request(&mut self, node: NodeId) {
         if let Some(hold) = self.holds.get_mut(node.0) {
             hold.is_unsure = true;
@@ -150,7 +154,7 @@ impl Placement {
         }
     }
 
-    /// Records the answer: the node has the key now, or another client has it.
+    /// Records the node's answer to a request to set the key: whether it has the key now.
     pub(super) fn reported(&mut self, now: Timestamp, node: NodeId, has_key: bool) {
         if let Some(hold) = self.holds.get_mut(node.0) {
             hold.is_unsure = false;

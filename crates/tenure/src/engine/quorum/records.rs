@@ -24,14 +24,15 @@ use crate::{
 struct NodeRecord {
     record: Option<JobRecord>,
     wall_us: u64,
-    /// Whether the node has lost no data during the time that the reader asked about.
+    /// Whether the node has lost no data during the time that the caller asked about.
     is_witness: bool,
 }
 
 type NodeAnswer = Result<NodeRecord, NodeError>;
 
-/// Reads a record from all nodes. With `since`, the time within which it may have been written,
-/// this waits until the answers rule out a newer one, or all nodes have answered or failed.
+/// Reads a job's record from all nodes. `since` is how far back a newer record may have been
+/// written. If it is given, this waits until the answers rule out such a record, or all nodes have
+/// answered or failed.
 pub(super) fn read(
     voters: &Rc<Voters>,
     read: &ops::ReadRecord,
@@ -80,9 +81,9 @@ fn failures(answers: &[NodeAnswer]) -> Option<NodeErrors> {
 
 /// Returns the newest record among the answers of a majority, and the median of their clocks.
 ///
-/// Half of a majority's clocks may be wrong, and the median with them. So if the clocks disagree,
-/// all nodes must answer or fail. Of two medians the earlier one counts: a job that begins too
-/// early would run again in its own period.
+/// Half of a majority's clocks may be wrong, and then so is their median. So if the clocks
+/// disagree, this returns `None` until all nodes have answered or failed. Of two middle values it
+/// takes the earlier, since a job that begins too early would run again in its own period.
 fn newest(quorum: Quorum, answers: &[NodeAnswer]) -> Option<RecordRead> {
     let answered = || answers.iter().flatten();
     let mut clocks: Vec<_> = answered().map(|answer| answer.wall_us).collect();

@@ -1,11 +1,13 @@
 //! Distinguishes the short-lived keys of rival attempts from keys that stay.
 //!
-//! If rivals have split the votes of the fast nodes, a slow node would decide between them, and the
-//! lock would work at its pace. So they give up and try again, as they do if that node is dead. But
-//! a key that stays belongs to a holder or a dead client, and then only the slow node can decide.
+//! If rival attempts have split the votes of the fast nodes, waiting for a slow node to decide
+//! would make the lock as slow as that node. So the rivals give up and retry, as if that node were
+//! dead. But a key that stays belongs to a holder or a dead client, and then only the slow node can
+//! decide.
 //!
-//! So an attempt waits for half as long as it has seen the keys that refuse it. Behind a key that
-//! stays, the waits grow until they are long enough. Behind a rival that waits itself, they shrink.
+//! So an attempt waits for the slow node for half as long as the keys that refuse it have been
+//! seen. If the keys stay, the waits grow with each retry until they are long enough. If they
+//! belong to a rival that waits in the same way, the waits shrink.
 
 use std::time::Duration;
 
@@ -29,7 +31,8 @@ struct Refuser {
 }
 
 impl Refusers {
-    /// Records the refusals of an attempt. Returns for how long all of their keys have been seen.
+    /// Records the keys that have refused an attempt. Returns how long before this attempt the
+    /// newest of them was first seen.
     pub(super) fn record(&mut self, attempt: &Attempt) -> Duration {
         self.0.resize_with(attempt.node_states().len(), || None);
         let mut newest = Timestamp::default();
@@ -48,9 +51,9 @@ impl Refusers {
         attempt.sent().since(newest)
     }
 
-    /// Whether the attempt was refused by keys that are too old to be the votes of rivals. A
-    /// holder's keys can look like a split vote, since a late grant may have a larger fencing token
-    /// than the lease.
+    /// Whether the attempt was refused by keys that are too old to belong to rival attempts. This
+    /// tells a real holder from a split vote: a holder's keys can look like several rivals', since
+    /// a node that granted late may show a larger fencing token than the others.
     pub(super) fn are_lasting(&mut self, attempt: &Attempt) -> bool {
         matches!(attempt.outcome(), Some(Outcome::Held(_))) && self.record(attempt) > LONGEST_VOTE
     }

@@ -55,8 +55,8 @@ impl Releasing for QuorumProtocol {
         let mut release = release_of(&entry);
         // Give every node the same last fencing token, so that all grant the same one next.
         release.fencing_token = Some(entry.cell.fencing_token());
-        // End the lease before sending, since a table in memory frees the lock at once, and the
-        // guard may still exist.
+        // End the lease before sending the release. An in-memory node frees the lock at once, and
+        // the guard must not look valid after that.
         entry.cell.lose(LossReason::Released);
         let open = OpenAtVoters::begin(self);
         for (node, hold) in self.voters.ids().zip(&entry.details.placement.holds) {
@@ -70,7 +70,8 @@ impl Releasing for QuorumProtocol {
             let release = ops::Release { cleanup: hold.cleanup_at_release(), ..release.clone() };
             let mut until = entry.latest_expiry();
             if hold.may_have_late_requests() {
-                // A late request could set the key again after its expiry.
+                // A delayed acquire request could set the key again after it has expired, so keep
+                // retrying the release for longer.
                 until = until.max(clock::now() + LATEST_ARRIVAL);
             }
             let pending = PendingRelease { recipient: self.voters.voter(node), release, until };
@@ -152,8 +153,8 @@ impl QuorumProtocol {
         }
         open.enter_backlogs();
         for (node, release) in undos {
-            // Send directly to the node that got the attempt, even if it is a second address of a
-            // server.
+            // Bypass `Voters`, which sends no release to a second address of a server. The attempt
+            // may have gone to such an address, and the undo must follow it.
             let mut pending =
                 PendingRelease::undo(Rc::clone(self.voters.get(node)), release, expiry);
             let first = pending.send();
@@ -203,7 +204,8 @@ impl QuorumProtocol {
             let is_confirmed = if is_unsure {
                 Box::pin(protocol.finish_undo(&mut pending, first)).await
             } else if is_done || is_vacant {
-                // A node that never had the key needs only one request, even if it is down.
+                // Do not retry: the release is done, or the node has nothing of this lease and so
+                // needs no retry even if it is down.
                 first.is_ok()
             } else {
                 Box::pin(protocol.context.releases.until_answered(&pending, first)).await.is_ok()

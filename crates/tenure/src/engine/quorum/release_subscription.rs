@@ -3,14 +3,15 @@
 //! A release publishes a notification to the lock's channel on each node. All waiters receive it at
 //! once, so each tries after a random delay within its `JitterWindow`. An undone attempt publishes
 //! nothing, or the losers would wake each other without end. In case a message is lost, waiters
-//! also poll: about four times a second, and never later than the end of the lease that they read.
+//! also poll: about four times a second, and at the latest when the holder's lease is due to end.
 //!
 //! The subscription belongs to a lock and not to a client, so a release wakes no waiter of another
 //! lock. It begins with the first refusal and ends with the last waiter.
 //!
 //! If hundreds of clients tried after each release, their votes would split, and the next release
-//! would queue behind their attempts. So the nodes count the listeners at each subscription. A
-//! client that finds enough others unsubscribes and only polls, and looks again a second later.
+//! would queue behind their attempts. So each node counts the subscribers when a client subscribes.
+//! If there are enough others, the client unsubscribes and only polls, and subscribes again a
+//! second later.
 
 use std::{rc::Rc, time::Duration};
 
@@ -67,7 +68,8 @@ impl ReleaseSubscription {
             }
         }
         let poll = clock::now() + Backoff::new(CROWD_POLL, CROWD_POLL).next_delay(random::jitter());
-        // `next` may be after the deadline, since even a single try is repeated after a split vote.
+        // Sleep until the poll, but not past the deadline. The exception is a `next` after the
+        // deadline: even a call that does not wait retries after a split vote.
         self.timers.sleep_until(poll.min(waiting.deadline().max(next))).await;
     }
 

@@ -1,8 +1,8 @@
 //! Renews leases at a quorum, in the background and on request of their holders.
 //!
-//! The table says which leases are due, and each node gets them in batches. `Placement` judges each
-//! answer, `MajorityCount` counts them, and a majority moves the deadline in the cell that the
-//! guard reads. A node that has lost the key gets it again (`repair.rs`).
+//! The table of leases says which are due, and each node gets them in batches. `Placement` decides
+//! whether each answer counts, and `MajorityCount` adds them up. If a majority confirms, the
+//! guard's deadline is extended, and the key is set again on nodes that have lost it (`repair.rs`).
 
 use std::{
     cell::{Cell, RefCell},
@@ -32,8 +32,8 @@ use crate::{
 struct RenewalRound {
     sent: Timestamp,
     purpose: Purpose,
-    /// The longest TTL that any client uses for these locks. It is the same for all leases of the
-    /// round, since the eligibility of a node depends on it.
+    /// The longest TTL that any client uses for these locks. Only leases with the same value are
+    /// renewed together, since a node's eligibility depends on it.
     max_ttl: Ttl,
     /// Sends the first verdict to the holder that asked for this renewal. `None` afterwards.
     holder: Cell<Option<oneshot::Sender<Verdict>>>,
@@ -66,7 +66,8 @@ impl QuorumProtocol {
         }
     }
 
-    /// Sends the checks that repairs need, for as long as the engine runs.
+    /// Sends the due checks, for as long as the engine runs. A check is a renewal that extends
+    /// nothing, and finds out which nodes need the key set again.
     pub(super) async fn check_leases(self: Rc<Self>) {
         loop {
             while !self.checks.sleep_until(&self.context.timers, self.checks.first()).await {}
@@ -84,7 +85,8 @@ impl QuorumProtocol {
         due.sort_by_cached_key(max_ttl);
         let mut max_ttls = Vec::new();
         for alike in due.chunk_by(|one, other| max_ttl(one) == max_ttl(other)) {
-            // A lease that was released during a pause has no `max_ttl` any more.
+            // Skip these leases if all were released during a pause between batches, which leaves
+            // them no `max_ttl`.
             let Some(max_ttl) = alike.iter().find_map(max_ttl) else { continue };
             max_ttls.push(max_ttl);
             for batch in alike.chunks(MAX_IN_A_BATCH) {
@@ -99,8 +101,8 @@ impl QuorumProtocol {
         self.leases.with(id, |entry| entry.details.max_ttl)
     }
 
-    /// Checks alongside a renewal whether the nodes would still vote on locks with these longest
-    /// TTLs. So a clock step is logged while it matters, and not only when the next client acquires.
+    /// Reads each node's clock alongside a renewal, and logs a clock step that would affect locks
+    /// with these `max_ttls`. Otherwise the step would be logged only at the next acquisition.
     fn watch_clocks(self: &Rc<Self>, max_ttls: &Rc<[Ttl]>) {
         for node in self.voters.ids() {
             let answer = self.voters.ask(node, ops::Probe::CLOCK, 2 * MAX_LIMIT);
@@ -122,8 +124,8 @@ impl QuorumProtocol {
         }
     }
 
-    /// Renews a batch on every node, without waiting for one before the other. The receiver gets
-    /// the first verdict, for a holder with one lease.
+    /// Sends a batch of renewals to all nodes concurrently. The returned channel gets the first
+    /// verdict, which is useful if the batch has only one lease.
     fn begin_round(
         self: &Rc<Self>,
         batch: &[LeaseRenewal],
@@ -148,8 +150,8 @@ impl QuorumProtocol {
         verdict
     }
 
-    /// Counts one node's answer about one lease, and applies the verdict once it is certain. A node
-    /// that may have forgotten another lease does not count yet, even if it has this lease's key.
+    /// Counts one node's answer about one lease, and applies the verdict once it is certain. An
+    /// ineligible node does not count toward the majority, even if it has this lease's key.
     fn count(self: &Rc<Self>, round: &RenewalRound, id: LeaseId, node: NodeId, answer: NodeAnswer) {
         let NodeAnswer { state, ineligible } = answer;
         let mut all_votes = round.votes.borrow_mut();
@@ -159,7 +161,9 @@ impl QuorumProtocol {
             KeyState::Indeterminate(error) if round.purpose == Purpose::Renewal => {
                 self.leases.log_failed_renewal(id, error);
             }
-            // Another client's key on a minority is usually a vote that is about to be undone.
+            // Remember the node, to set the key there again. Do so even if it has another client's
+            // key, which on a minority usually belongs to a failed attempt and is about to be
+            // undone.
             KeyState::Gone | KeyState::Other(_) => votes.missing.push(node),
             _ => {}
         }
@@ -221,7 +225,7 @@ impl Renewing for QuorumProtocol {
     }
 }
 
-/// The part of a round that one node answers.
+/// One node's part of a `RenewalRound`.
 struct RoundOnNode {
     protocol: Rc<QuorumProtocol>,
     round: Rc<RenewalRound>,
@@ -247,8 +251,8 @@ impl Batch for RoundOnNode {
         let voters = &self.protocol.voters;
         let renewals: Vec<_> = batch.iter().map(|(_, renewal)| renewal.clone()).collect();
         let shortest = renewals.iter().map(|renewal| renewal.ttl).min();
-        // A check asks for the smallest TTL, which says nothing about how long its request may
-        // take.
+        // The time limit normally follows from the TTL. A check always asks for the smallest TTL,
+        // so give it `MAX_LIMIT` instead.
         let shortest = shortest.filter(|_| self.round.purpose != Purpose::Check);
         let round_trip = voters.link(self.node).round_trip();
         let limit = shortest.map_or(MAX_LIMIT, |ttl| op_limit(round_trip, ttl));

@@ -1,9 +1,11 @@
-//! Nodes that join a lease later: after a late grant, or because they had lost the key.
+//! Adds nodes to a lease after the acquisition: those that granted late, and those that have lost
+//! the key.
 //!
-//! A lease with a bare majority ends with the next crash, so its repair does not wait for renewals.
-//! While a reachable node does not count, the lease gets *checks*: renewals that extend nothing. If
-//! a majority confirms one, the nodes without the key are asked to set it. A new key is followed
-//! by a check at once, which proves it, and a failure by a check after a growing pause.
+//! A lease on a bare majority is lost if one of those nodes crashes, so missing keys are restored
+//! without waiting for a renewal. While a reachable node does not count toward the majority, the
+//! client sends *checks*: renewals that extend nothing. Once a majority confirms a check, the key
+//! is set where it is missing. Another check follows at once, after which those nodes count. After
+//! a failure, checks follow with growing pauses.
 
 use std::{rc::Rc, time::Duration};
 
@@ -32,8 +34,8 @@ impl QuorumLease {
 }
 
 impl QuorumProtocol {
-    /// Plans a check of the lease if `node` needs a repair or does not count yet, unless an earlier
-    /// check is planned. `when` chooses the time.
+    /// Schedules a check of the lease if `node` needs its key set again, or does not count toward
+    /// the majority yet. `when` chooses the time, but an earlier scheduled check is kept.
     pub(super) fn plan_check(
         &self,
         id: LeaseId,
@@ -50,8 +52,8 @@ impl QuorumProtocol {
         });
     }
 
-    /// The checks that are due and still needed. An unreachable node needs none before its next
-    /// connection.
+    /// Takes the checks that are due and still needed. Unreachable nodes are ignored, since they
+    /// get a check when they reconnect.
     pub(super) fn take_due_checks(&self) -> Vec<LeaseRenewal> {
         let is_reachable = |node: &NodeId| self.voters.link(*node).last_error().is_none();
         let reachable: Vec<_> = self.voters.ids().filter(is_reachable).collect();
@@ -85,16 +87,17 @@ impl QuorumProtocol {
         }
     }
 
-    /// Asks a node that lost the lease's key to set it again, with the same token, unless the
-    /// lock's settings forbid it. This helps to survive the next loss, and proves nothing about the
-    /// time before.
+    /// Asks a node that lacks the lease's key to set it again, with the same token, unless the
+    /// lock's settings forbid it. The lease can then survive the failure of another node. The new
+    /// key is no evidence that the lease was held before.
     pub(super) fn repair(self: &Rc<Self>, id: LeaseId, node: NodeId) {
         let request = self.leases.with(id, |entry| {
             if !entry.details.needs_repair(node) || entry.lease.lost().is_some() {
                 return None;
             }
             entry.details.placement.request(node);
-            // After an extension, the other keys last longer than the lease's own TTL.
+            // Use the lease's remaining time if it exceeds the TTL, as after an extension, so that
+            // this key lasts as long as the others.
             let left = Ttl::new(entry.lease.deadline().since(clock::now()));
             let op = Op::Acquire {
                 key: entry.cell.key().clone(),
@@ -116,9 +119,9 @@ impl QuorumProtocol {
         });
     }
 
-    /// Handles an answer to a request for the key of a lease that a majority had already granted.
-    /// `is_in_time` says whether it arrived within the time limit of the vote. If the lease has
-    /// been released since, a release follows the request.
+    /// Handles a node's answer to a request to set the key, after a majority has already granted
+    /// the lease. `is_in_time` says whether it arrived within the attempt's time limit. If the
+    /// lease has been released since, that release also removes this key.
     pub(super) fn handle_late_ballot(
         &self,
         id: LeaseId,

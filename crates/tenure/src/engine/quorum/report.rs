@@ -35,8 +35,8 @@ struct Examination {
     lock: Option<(LockKey, Inspection)>,
 }
 
-/// Reads each node's marker and clock and, if a lock is named, the values at the lock's keys. With
-/// a token, also tries that lock.
+/// Reads each node's marker and clock and, if `key` is given, the values at that lock's keys. With
+/// a `trial` token, also acquires and releases that lock.
 pub(super) fn examine(
     protocol: &Rc<QuorumProtocol>,
     key: Option<LockKey>,
@@ -49,8 +49,8 @@ pub(super) fn examine(
     let trial = key.clone().zip(trial).map(|(key, token)| ops::Release::new(key, token, policy));
     let proposal = Some(tenure_core::proposal(None, voters.wall_us()));
     let examine = |id| {
-        // Like an acquisition, a trial writes a missing marker, which starts the time for which the
-        // server is closed.
+        // A trial uses `Check`, like an acquisition: it writes a missing marker, which starts the
+        // time for which the server is closed. Without a trial, only read the marker.
         let (probe, mode) = match &trial {
             Some(trial) => (ops::Probe::trial(trial, Ttl::MIN_TTL, proposal), MarkerMode::Check),
             None => (ops::Probe::CLOCK, MarkerMode::Peek),

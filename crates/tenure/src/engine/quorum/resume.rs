@@ -22,13 +22,14 @@ use crate::{
     node::PendingCleanup,
 };
 
-/// Resumes a lease by its token. Asks every node, and waits briefly for a minority too: the caller may
-/// exit next, and a key that is not extended would expire.
+/// Resumes a lease by its lock token. Asks every node, and after a majority has answered waits
+/// briefly for the rest: the caller may exit next, and a key that is not extended would expire.
 ///
-/// As for an attempt, the fencing token is one that a majority has while the lease holds the lock
-/// there, so no other lease ever has it. It is the largest one reported, and the other nodes are
-/// asked to raise theirs. Every majority includes a node that knows the lease's earlier fencing
-/// token, so it never falls.
+/// The resumed lease's fencing token is the largest one reported, ignoring any that is far ahead of
+/// the others. As in an attempt, a majority must store it while they have the lease's key, so that
+/// no other lease can get the same one. Nodes with a smaller one are asked to raise it. It is never
+/// below the lease's earlier fencing token, since every majority includes a node that knows that
+/// one.
 ///
 /// Also returns what is known about the lease on each node.
 pub(super) async fn resume(
@@ -58,7 +59,8 @@ pub(super) async fn resume(
     for (id, answer) in voters.ids().zip(answers) {
         let mut hold = NodeHold::default().resumed();
         let answer = answer.unwrap_or_else(|| Err(voters.outpaced(id)));
-        // A grant proves nothing if the node may have forgotten other leases.
+        // Treat a grant from an ineligible node as an error, since that node may have forgotten
+        // other leases.
         let answer = answer.and_then(|checked| match (checked.answer, checked.ineligible) {
             (AcquireAnswer::Granted { .. }, Some(ineligible)) => Err(ineligible),
             (answer, _) => Ok(answer),
@@ -115,8 +117,9 @@ pub(super) async fn resume(
     (result.unwrap_or_else(unknown), holds)
 }
 
-/// Sets the key on the nodes that lack it. This cannot be left to the repair in the background,
-/// since the caller may detach the lease at once. That repair proves the new keys later.
+/// Sets the key on the nodes that lack it. This cannot be left to the background task, since the
+/// caller may detach the lease at once. The new keys count toward the majority only after that task
+/// has checked them.
 async fn restore_keys(
     voters: &Rc<Voters>,
     timers: &Rc<Timers>,
@@ -133,7 +136,8 @@ async fn restore_keys(
     }
 }
 
-/// Makes a majority of the nodes that have the key agree on the largest of their fencing tokens.
+/// Makes a majority of the nodes that have the key agree on the largest of their fencing tokens,
+/// ignoring any that is far ahead of the others.
 async fn agreed(
     voters: &Rc<Voters>,
     request: &AcquireRequest,
@@ -142,7 +146,9 @@ async fn agreed(
     failed: &mut Vec<NodeError>,
     limit: Limit,
 ) -> Option<FencingToken> {
-    // Further rounds are needed only if a node's fencing token was raised in the meantime.
+    // Each pass checks for agreement, and otherwise asks the other nodes to confirm. So two passes
+    // are usually enough. The third is needed only if a node's fencing token was raised in the
+    // meantime.
     for _ in 0..=2 {
         let of_all = counters.iter().map(|(_, fencing_token)| *fencing_token);
         let fencing_token = tenure_core::agreeable(of_all, voters.quorum().needed())?;

@@ -32,10 +32,9 @@ use crate::{
 /// One attempt. It passes the nodes' answers to core's [`Attempt`], and sends the requests that the
 /// attempt needs.
 ///
-/// Each node has its own time limit from the start, so none waits for another. The attempt does not
-/// wait for an unreachable node, and waits only briefly for one that was unreachable at the last
-/// try and is being tried again. Both still get the request, and a late grant becomes part of the
-/// lease.
+/// Each node's time limit runs from the start, so none waits for another. The attempt does not wait
+/// for a node that is known to be unreachable, and waits only briefly for one that is reconnecting
+/// after a failure. Both still get the request, and a late grant becomes part of the lease.
 pub(super) struct Round<'a> {
     voters: &'a Rc<Voters>,
     calls: &'a Calls,
@@ -50,8 +49,8 @@ pub(super) struct Round<'a> {
 }
 
 impl<'a> Round<'a> {
-    /// Sends a request to every node that has room for its undo. The requests are queued when this
-    /// returns.
+    /// Starts an attempt: sends the request to every node, except those with too many unanswered
+    /// undos. The requests are queued when this returns.
     pub(super) fn begin(
         protocol: &'a QuorumProtocol,
         request: &'a AcquireRequest,
@@ -107,8 +106,9 @@ impl<'a> Round<'a> {
         self.calls.spawn(async move { _ = responses.send(response(node, answer.await)) });
     }
 
-    /// Waits until no further answer can change the outcome, or until only slow nodes can decide
-    /// between rivals. A key that has been seen for `max_age` is not taken for a rival's.
+    /// Waits until no further answer can change the outcome. If the votes are split with a rival
+    /// attempt, gives up early instead of waiting for slow nodes. A refusing key that has been seen
+    /// for `max_age` is no longer assumed to be a rival's.
     pub(super) async fn settle(
         &mut self,
         timers: &Rc<Timers>,
@@ -120,8 +120,9 @@ impl<'a> Round<'a> {
         loop {
             while let Some((id, fencing_token)) = self.attempt.poll_confirm() {
                 if self.requests.get(id.0).is_some_and(NodeRequest::has_timed_out) {
-                    // Do not ask a node that has already timed out: the other nodes' votes would
-                    // block the lock for a second time limit.
+                    // Count the confirmation as failed without asking, since this node has already
+                    // timed out. During a second timeout, this attempt's keys on the other nodes
+                    // would block the lock.
                     self.attempt.handle_confirmed(clock::now(), id, None);
                     continue;
                 }
@@ -150,7 +151,9 @@ impl<'a> Round<'a> {
                 && let age = refusers.record(&self.attempt)
                 && age < max_age
             {
-                // Another attempt would take about as long as this one has.
+                // The votes are split with a rival. Wait for the remaining nodes only about as long
+                // as a new attempt would take, or longer if the rival's key has stayed, and then
+                // give up.
                 let now = clock::now();
                 let grace = now.since(self.attempt.sent()).max(MIN_GRACE).max(age / 2);
                 let end = *split_end.get_or_insert(now + grace);
@@ -186,7 +189,8 @@ impl<'a> Round<'a> {
         trips.max().unwrap_or_default()
     }
 
-    /// A rival with which this attempt has split a majority, while the other nodes have yet to vote.
+    /// Returns the rival attempt with which this one has split the votes: together they have a
+    /// majority, this one alone does not, and some nodes have yet to vote.
     fn rival(&self) -> Option<&Held> {
         let states = self.attempt.node_states();
         let refusals = states.iter().filter_map(|state| match state.vote() {
@@ -202,8 +206,9 @@ impl<'a> Round<'a> {
         states.iter().any(|state| state.vote().is_none()).then_some(rival)
     }
 
-    /// Whether an ineligible node has refused, and no majority of eligible ones has voted. Such a
-    /// node sets the key for a rival too, although that rival cannot get the lock.
+    /// Whether an ineligible node has refused, and no majority of eligible nodes has voted. Such a
+    /// refusal does not show that the lock is held, since an ineligible node also sets the key for
+    /// a rival attempt that then fails.
     fn lacks_voters(&self) -> bool {
         let mut nodes = self.requests.iter().zip(self.attempt.node_states());
         let has_ineligible_refuser = nodes.any(|(node, state)| {
@@ -279,16 +284,17 @@ impl<'a> Round<'a> {
                 })),
             }
         }
-        // The nodes whose answers were not awaited may be up, too.
+        // Count the nodes whose answers were not awaited as possible votes when deciding whether
+        // this is contention.
         let open = if is_over { 0 } else { self.open().count() };
         let is_contended = granted < needed && granted + refused.len() + open >= needed;
         let held = if is_contended { refused.into_iter().next() } else { None };
         AttemptResult::Indeterminate(NoQuorum::new(granted, needed, failed), held)
     }
 
-    /// Records whether a node's answer counts, and returns the answer. Once ineligible, the node
-    /// stays so until the end of the attempt, since a later answer may be about a key that was set
-    /// before.
+    /// Records whether the node is eligible to vote, and returns its answer. Once ineligible, a
+    /// node stays so for the rest of the attempt, since a later answer may concern a key that it
+    /// set while ineligible.
     fn record_eligibility<A>(
         &mut self,
         id: NodeId,
@@ -307,8 +313,8 @@ impl<'a> Round<'a> {
     fn handle_vote(&mut self, id: NodeId, checked: Result<Checked<Ballot>, NodeError>) {
         let now = clock::now();
         let ballot = self.record_eligibility(id, checked);
-        // The node has only removed old entries from its queue. Its vote is still open, as if the
-        // request had been delayed.
+        // `More` means that the node has only removed old entries from its queue, and has not
+        // voted. Ask again while the time limit allows.
         if matches!(ballot, Ok(Ballot { answer: Ok(AcquireAnswer::More), counter: Some(_) }))
             && now < self.attempt.sent() + self.limit.span
         {
@@ -320,7 +326,8 @@ impl<'a> Round<'a> {
         };
         let Some(node) = self.requests.get_mut(id.0) else { return };
         if let (Vote::Granted(fencing_token), Some(ineligible)) = (&vote, &node.ineligible) {
-            // The node may have forgotten an earlier grant.
+            // An ineligible node may have forgotten an earlier grant, so count its vote as unknown.
+            // Remember its grant, to undo it or add it to the lease later.
             node.granted_while_ineligible = Some(*fencing_token);
             node.last_error = Some(ineligible.clone());
             vote = Vote::Unknown;
@@ -347,7 +354,7 @@ impl<'a> Round<'a> {
                 return (Vote::Refused { held, last_fencing_token }, error);
             }
             Ok(AcquireAnswer::More) => ops::still_cleaning(&**self.voters.get(id)),
-            // Only a resumption finds a lock free without taking it.
+            // `Free` is a protocol error here, since only a request to resume can get that answer.
             Ok(AcquireAnswer::Free) => {
                 self.voters.error(id, NodeErrorKind::Protocol).maybe_applied()
             }
@@ -363,8 +370,8 @@ impl<'a> Round<'a> {
     ) {
         let answer = self.record_eligibility(id, checked);
         let error = match &answer {
-            // If the node refused another node's fencing token as too far ahead, the fault is with
-            // that other node.
+            // Report a fault as this node's error, except `Ahead`. That means that the fencing
+            // token to confirm is too far ahead, which is the fault of the node that granted it.
             Ok(Confirmation::Faulty(fault)) if *fault != FenceFault::Ahead => {
                 Some(self.voters.of_fault(id, *fault, &self.request.key))
             }
@@ -400,7 +407,8 @@ impl<'a> Round<'a> {
             }
             let last_error = if node.answered { node.last_error.as_ref() } else { None };
             let ambiguous = last_error.is_some_and(NodeError::may_be_applied);
-            // A request that was never sent needs no undo.
+            // Skip a node that has not granted, and whose error shows that the request had no
+            // effect.
             if last_error.is_none() || ambiguous || self.attempt.holds(id) {
                 return Some((id, PendingCleanup { ambiguous, ..PendingCleanup::default() }));
             }
@@ -427,9 +435,9 @@ impl<'a> Round<'a> {
         placement.collect()
     }
 
-    /// Continues to receive answers for the lease from the nodes that have not answered. Grants of
-    /// ineligible nodes become part of it too, since the majority shows that nobody else has the
-    /// lock.
+    /// After a successful attempt, passes the remaining nodes' answers to the new lease as they
+    /// arrive. Grants of ineligible nodes are added to the lease too, since the majority shows that
+    /// nobody else has the lock.
     pub(super) fn follow(self, protocol: &Rc<QuorumProtocol>, id: LeaseId) {
         let until = self.attempt.sent() + self.limit.span;
         let Self { mut responses, sender, requests, attempt, .. } = self;
@@ -446,8 +454,8 @@ impl<'a> Round<'a> {
             while let Some(response) = responses.recv().await {
                 if let NodeResponse::Vote(node, checked) = response {
                     let ballot = checked.map(|checked| checked.answer);
-                    // If this process was stopped in the meantime, the keys of the other nodes may
-                    // have expired.
+                    // Check the time limit by the clock. If this process was frozen meanwhile, the
+                    // other nodes' keys may have expired, so a late grant must not count at once.
                     let is_in_time = clock::now() <= until;
                     protocol.handle_late_ballot(id, node, ballot, is_in_time);
                 }

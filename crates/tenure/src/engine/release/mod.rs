@@ -40,7 +40,8 @@ pub(super) struct Releases {
     retrying: OpenCount,
 }
 
-/// Counts one release from the moment it is requested, before its task runs, until it is dropped.
+/// Marks a release as in progress, so that closing the client waits for it. It is created before
+/// the release's task runs, and counts until it is dropped.
 #[derive(Debug)]
 pub(super) struct ReleaseInProgress {
     _delays_close: Counted,
@@ -56,7 +57,8 @@ pub(super) struct PendingRelease<R> {
 }
 
 impl<R: Recipient> PendingRelease<R> {
-    /// The undo of an attempt whose key would expire at `expiry`, or later if its request is late.
+    /// Creates the undo of an attempt whose key would expire at `expiry`. It is retried for longer
+    /// than that, since the attempt's request may arrive late.
     pub(super) fn undo(recipient: R, release: ops::Release, expiry: Timestamp) -> Self {
         Self { recipient, release, until: expiry + LATEST_ARRIVAL }
     }
@@ -105,8 +107,9 @@ impl Releases {
         ReleaseInProgress { _delays_close: self.unanswered.begin(), _delays_exit }
     }
 
-    /// Counts a release at one node of a quorum. Closing the client waits for it without failing,
-    /// and the exit waits only if the node `may_have_key`.
+    /// Marks a release at one node of a quorum as in progress. Closing the client waits for it, but
+    /// does not fail if it stays unanswered. The program's exit waits for it only if `may_have_key`
+    /// is true.
     pub(super) fn begin_at_voter(&self, may_have_key: bool) -> ReleaseInProgress {
         let _delays_exit = may_have_key.then(|| self.status.open_release());
         ReleaseInProgress { _delays_close: self.at_voters.begin(), _delays_exit }
@@ -129,11 +132,14 @@ impl Releases {
     }
 
     /// Waits for the answers to all releases, at most as long as one request may take. Returns how
-    /// many are still open, except those that a majority has confirmed.
+    /// many are still unanswered. On a quorum, a release that a majority has confirmed counts as
+    /// answered.
     pub(super) async fn await_answers(&self, expects_more: impl Fn() -> bool) -> usize {
         let end = clock::now() + MAX_LIMIT;
         self.await_all(&self.unanswered, end).await;
-        // A slow server gets the whole limit, and an unreachable one only a moment to return.
+        // Then wait for the remaining nodes of a quorum, in short steps. Stop early if only
+        // unreachable ones are left (`expects_more` is false), so that only a slow server gets the
+        // whole limit.
         loop {
             self.await_all(&self.at_voters, end.min(clock::now() + MINORITY_LIMIT)).await;
             if self.at_voters.get() == 0 || clock::now() >= end || !expects_more() {
@@ -164,8 +170,8 @@ impl Releases {
                     let _retrying = self.begin_retrying();
                     let pause = backoff.next_delay(random::jitter());
                     self.timers.sleep_until(clock::now() + pause).await;
-                    // If a node is down, many releases may be waiting for it. They wait until it is
-                    // reachable, instead of all retrying.
+                    // Wait until the node is reachable before retrying. Otherwise all the releases
+                    // that are pending for a dead node would keep retrying.
                     let reachable = pending.link().reachable();
                     self.timers.timeout_at(pending.until, reachable).await;
                 }
@@ -175,14 +181,15 @@ impl Releases {
         }
     }
 
-    /// Like `until_answered`, for an undo: the token's request for the key may still arrive. If the
-    /// undo is answered, call [`Releases::outlast_old_connections`].
+    /// Like `until_answered`, for an undo, whose attempt may still be on its way to the node. If
+    /// the undo is answered, call [`Releases::outlast_old_connections`] next.
     pub(super) async fn until_undone(
         &self,
         pending: &mut PendingRelease<impl Recipient>,
         first: Result<Released, NodeError>,
     ) -> Result<Released, NodeError> {
-        // The old connection may still deliver the attempt after the release on the new one.
+        // If the first undo's outcome is unknown, the retry may use a new connection while the old
+        // one can still deliver the attempt. So have the retry leave a tombstone.
         pending.release.cleanup.ambiguous |= first.as_ref().is_err_and(NodeError::may_be_applied);
         self.until_answered(pending, first).await
     }
@@ -203,8 +210,8 @@ impl Releases {
     }
 }
 
-/// Whether a release may succeed later. That includes refusals, such as a missing permission: no
-/// caller is left to try again once an operator has corrected the server.
+/// Whether a failed release is worth retrying. Even a refusal such as a missing permission is: an
+/// operator may correct the server, and no caller is left to release the lock then.
 pub(super) fn may_pass(error: &NodeError) -> bool {
     !error.is_bad_input() && error.kind() != NodeErrorKind::SameServer
 }
@@ -213,7 +220,8 @@ pub(super) fn may_pass(error: &NodeError) -> bool {
 pub(super) fn release_of(entry: &LeaseEntry<impl LeaseDetails>) -> ops::Release {
     let cell = &entry.cell;
     let mut policy = entry.policy;
-    // An extension may have made the key last longer than its own TTL.
+    // Decide `has_long_ttl` by the remaining time too, since an extension may have made the key
+    // outlast the lock's configured TTL.
     let left = entry.lease.deadline().since(clock::now());
     policy.has_long_ttl |= policy.retention.is_long_ttl(left);
     let release = ops::Release::new(cell.key().clone(), cell.token().clone(), policy);

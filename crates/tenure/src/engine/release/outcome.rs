@@ -69,7 +69,8 @@ impl ReleaseOutcome {
                     None => return Err(ReleaseError::Unconfirmed(errors.of_lock(key))),
                 }
             }
-            // A renewal may have noticed before that the key was gone.
+            // Report `AlreadyReleased` even if the lease was lost as `Gone`: a renewal may have
+            // noticed the effect of that earlier release.
             (KeyState::AlreadyReleased, None | Some(LossReason::Gone)) => {
                 return Err(ReleaseError::AlreadyReleased { key: key.clone() });
             }

@@ -1,9 +1,9 @@
 //! Detects steps of a server's wall clock by comparing it with the lease clock.
 //!
-//! Votes and confirmations carry the server's time, and `Op::Clock` reads it along with the
-//! renewals. The client measures how far the clock has moved since the oldest key that may still
-//! exist was set. So small steps and a fast slew add up, however often it measures. It thins out
-//! old readings, and keeps a few dozen.
+//! Replies to votes and confirmations carry the server's time, and `Op::Clock` reads it alongside
+//! renewals. The client measures how far that clock has moved since the oldest key that may still
+//! exist was set. So small steps and a fast slew add up, however often it measures. Old readings
+//! are thinned out, so that a few dozen remain.
 
 use std::time::Duration;
 
@@ -11,12 +11,11 @@ use tenure_core::{Drift, MarkerCheck, Timestamp, Ttl};
 
 /// What is known about a server's wall clock.
 ///
-/// The server reads its clock between our request and its reply. So each reading gives bounds for
-/// how far it is ahead of ours. Two readings show a movement if they cannot both be true of clocks
-/// that are each at most 500 ppm wrong, which is as fast as `adjtimex` slews them. The movement may
-/// be one step, many steps, or a fast slew: `chronyd` slews by up to 8 % (`maxslewrate` in
-/// chrony.conf(5)). A late reply only widens the bounds, so it never shows a movement that did not
-/// happen.
+/// The server reads its clock between our request and its reply, so each reading gives a range for
+/// its offset from our clock. The clock has *moved* if two ranges differ by more than normal drift:
+/// 500 ppm for each clock, which is as fast as `adjtimex` slews them. A movement may be one step,
+/// many steps, or a fast slew: `chronyd` slews by up to 8 % (`maxslewrate` in chrony.conf(5)). A
+/// late reply only widens the range, so it never shows a movement that did not happen.
 #[derive(Debug, Default)]
 pub(super) struct WallClock {
     /// The readings of the clock, oldest first. Older ones are further apart.
@@ -31,7 +30,8 @@ struct ClockReading {
     received: Timestamp,
     least: i64,
     most: i64,
-    /// Whether the same server instance still answers. The clock of another may be on another host.
+    /// Whether the server instance that gave this reading is still the one that answers. Another
+    /// instance may be on another host, with a different clock.
     is_of_this_run: bool,
     /// The largest movement between this reading and any later one, beyond normal drift. A key that
     /// was set at this reading may expire too early or too late by this much.
@@ -82,7 +82,8 @@ impl WallClock {
         let nexts = self.readings.iter().skip(1);
         let mut before = self.readings.iter().zip(nexts);
         let (reading, next) = before.rfind(|(reading, _)| reading.moved() > allowed)?;
-        // A key may have been set just before the next reading.
+        // Count the ineligibility from the next reading, since an affected key may have been set
+        // just before it.
         let seen = next.received;
         let until = next.received + MarkerCheck::span(longest);
         if now >= until {
@@ -102,8 +103,8 @@ impl WallClock {
         self.readings.last().filter(|reading| reading.is_of_this_run).map(|reading| reading.least)
     }
 
-    /// Drops readings until neighbours are about half as far apart as they are old. Each dropped
-    /// reading passes its movement to the one before it.
+    /// Drops readings until the gap between neighbours is about half their age. The movement
+    /// recorded in a dropped reading is merged into the one before it.
     fn thin_out(&mut self) {
         let Some(now) = self.readings.last().map(|reading| reading.received) else { return };
         let mut from = 0_usize;
@@ -158,8 +159,8 @@ impl ClockReading {
         self.moved() > least_drift()
     }
 
-    /// Whether this reading can replace a later one for the keys that were set then. Not across a
-    /// step: the node would stay ineligible for too long.
+    /// Whether `later` may be merged into this reading. Not if the clock stepped between the two:
+    /// the step would then seem more recent, and the node would stay ineligible for too long.
     fn stands_for(&self, later: &Self) -> bool {
         self.moved() <= later.moved() * 2 + least_drift()
     }

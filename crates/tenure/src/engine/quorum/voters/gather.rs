@@ -63,7 +63,8 @@ pub(in crate::engine::quorum) async fn each_with_grace<F: Future>(
     let mut end = Timestamp::MAX;
     loop {
         if end == Timestamp::MAX && are_enough(&answers) {
-            // If the first nodes are distant, the others probably are too.
+            // Wait for the rest as long again as the first answers took, plus a margin. If the
+            // first nodes are distant, the others probably are too.
             end = clock::now() + clock::now().since(began) + MINORITY_LIMIT;
         }
         let Some((index, result)) = timers.timeout_at(end, calls.next()).await.flatten() else {

@@ -54,8 +54,8 @@ pub(in crate::engine::quorum) struct Checked<A> {
     pub(in crate::engine::quorum) answer: A,
     /// Whether this request opened the node's marker for an operator.
     pub(in crate::engine::quorum) is_opened: bool,
-    /// Why the answer does not count as a vote for this client's own key. What it says about
-    /// another holder is true in any case.
+    /// Set if the node is ineligible, with the reason. Its grant or renewal then does not count as
+    /// a vote, but what it says about another holder is still true.
     pub(in crate::engine::quorum) ineligible: Option<NodeError>,
 }
 
@@ -122,7 +122,8 @@ impl Voters {
         self.error(id, NodeErrorKind::TimedOut).with_source("the other servers had already decided")
     }
 
-    /// Creates the error of a node on which a derived key of the lock holds a foreign value.
+    /// Creates the error of a node that reported a `FenceFault`, such as an unusable value in the
+    /// lock's fence key.
     pub(in crate::engine::quorum) fn of_fault(
         &self,
         id: NodeId,
@@ -179,9 +180,9 @@ impl Voters {
 
     fn send(self: &Rc<Self>, id: NodeId, op: Op, limit: Duration) -> PendingReply {
         let sent = clock::now();
-        // A second address only gets a request for the clock. It must not carry out a release, for
-        // example: the server's first address would then find no key. The request still shows when
-        // the address leads to another server.
+        // If this node is a second address of another node's server, send only a request for the
+        // clock. A release over it, for example, would leave no key for the first address to find.
+        // The clock request still detects when the address starts to lead to a different server.
         let refusal = self.record(id, |record| record.is_counted()).err();
         let op = if refusal.is_some() { Op::Clock } else { op };
         let call = self.get(id).call(op, limit);
@@ -226,8 +227,8 @@ impl Voters {
         self.records.borrow_mut().get_mut(id.0).map_or(Ok(()), counts)
     }
 
-    /// Like [`Voters::ask`], and also returns whether the answer counts as a vote, if no client
-    /// uses a longer TTL than `longest`.
+    /// Like [`Voters::ask`], but also checks the node's marker, and returns whether the answer
+    /// counts as a vote. `longest` is the longest TTL that any client uses for the lock.
     pub(in crate::engine::quorum) fn ask_checked<R: Request>(
         self: &Rc<Self>,
         id: NodeId,
@@ -238,7 +239,8 @@ impl Voters {
         self.ask_with_marker(id, request, longest, MarkerMode::Check.into(), limit)
     }
 
-    /// Like [`Voters::ask_checked`], with this use of the marker.
+    /// Like [`Voters::ask_checked`], but `marker_use` says whether to read, check or open the
+    /// marker.
     pub(in crate::engine::quorum) fn ask_with_marker<R: Request>(
         self: &Rc<Self>,
         id: NodeId,
@@ -249,8 +251,8 @@ impl Voters {
     ) -> PendingChecked<R::Answer> {
         let (mode, reopened) = match marker_use {
             MarkerUse::Mode(mode) => (mode, None),
-            // Reopening withdraws the longest TTL that was declared before, so the request follows
-            // with the new one.
+            // Reopening takes two requests. This first one clears the longest TTL that the marker
+            // records, and the main request below records the new one.
             MarkerUse::Reopen => {
                 let check = self.marker_check(id, longest, MarkerMode::Open);
                 let check = check.map(MarkerCheck::reopening);
@@ -274,8 +276,8 @@ impl Voters {
     }
 
     /// Whether a node's marker shows that it has lost no data for at least `span`, or that an
-    /// operator has opened it. False after any error. Changes no marker, and logs no closure. The
-    /// request is queued when this returns.
+    /// operator has opened it. False after any error. This changes no marker, and logs nothing
+    /// about a closed node. The request is queued when this returns.
     pub(in crate::engine::quorum) fn remembers(
         self: &Rc<Self>,
         id: NodeId,
@@ -306,8 +308,9 @@ impl Voters {
         }
     }
 
-    /// Whether the clock and the address of a node permit its grant to count as a vote, if no
-    /// client uses a longer TTL than `longest`.
+    /// Checks that a node may vote as far as its clock and address are concerned: no recent clock
+    /// step, and not a second address of a server. `longest` is the longest TTL that any client
+    /// uses for the lock.
     ///
     /// # Errors
     ///
@@ -330,8 +333,8 @@ impl Voters {
         checked.ineligible.map_or_else(|| self.judge(id, longest), Err)
     }
 
-    /// The error of a node whose last fencing token is far ahead of its clock, since it cannot
-    /// agree with the others. Logged each time this state begins.
+    /// Returns an error if the node's last fencing token is far ahead of its clock, since it then
+    /// cannot agree with the other nodes. Logs a warning each time this state begins.
     pub(in crate::engine::quorum) fn counter_error(
         &self,
         id: NodeId,

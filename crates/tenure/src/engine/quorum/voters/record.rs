@@ -1,7 +1,7 @@
 //! What is known about one of several nodes.
 //!
-//! A second address of a server has no vote, and is asked only for its clock: a release over it
-//! would delete the key of the first.
+//! If two addresses lead to the same server, the second has no vote. It is asked only for its
+//! clock, since a release sent to it would delete the key that was set through the first.
 
 use std::{rc::Rc, sync::Arc, time::Duration};
 
@@ -66,7 +66,8 @@ impl VoterRecord {
         }
     }
 
-    /// The id of the last known server instance, and the node's name; `None` for a second address.
+    /// Returns the id of the last known server instance, and the node's name. `None` if the id is
+    /// unknown, or the node is a second address of another node's server.
     pub(super) fn server(&self) -> Option<(Arc<str>, Arc<str>)> {
         if self.same_as.is_some() {
             return None;
@@ -74,16 +75,17 @@ impl VoterRecord {
         Some((self.instance.as_ref()?.id.clone()?, Arc::clone(&self.name)))
     }
 
-    /// Whether the connection has met an unknown server instance. Always true for a second address,
-    /// which may lead to another server by now.
+    /// Whether the connection has reached a different server instance than the recorded one. Always
+    /// true for a second address of a server, so that it is checked again: it may lead elsewhere by
+    /// now.
     pub(super) fn has_changed(&self) -> bool {
         let met = self.link.instance();
         self.same_as.is_some()
             || met.as_ref().map(Rc::as_ptr) != self.instance.as_ref().map(Rc::as_ptr)
     }
 
-    /// Records the server instance that the last connection has met, given those of the other
-    /// nodes.
+    /// Records the server instance that the latest connection has reached. `others` has the
+    /// instance ids and names of the other nodes, to detect two addresses of one server.
     ///
     /// Of two addresses of one server, the one known first keeps its vote, since it may have voted
     /// in an attempt that is still running.
@@ -257,8 +259,8 @@ fn closure_in_words(cause: MarkerCause, left: Duration, longest: Ttl) -> String 
     let remark = if left > MarkerCheck::span(longest) {
         " (its marker records a longer TTL than this lock's)"
     } else if left == MarkerCheck::span(longest) {
-        // An inspection writes no marker, so the time for which the server is closed may not have
-        // begun.
+        // The full span remains, so the closed period may not have begun: an attempt starts it by
+        // writing the marker, but an inspection does not.
         " (counted from the first attempt to lock, such as `tenure ping`)"
     } else {
         ""
@@ -275,8 +277,8 @@ fn closure_in_words(cause: MarkerCause, left: Duration, longest: Ttl) -> String 
     )
 }
 
-/// The default of `tenure init --max-ttl`. That command leaves a server alone that already votes on
-/// locks of this TTL.
+/// The default of `tenure init --max-ttl`. That command does not change a server that is already
+/// eligible for locks with this TTL.
 const INIT_MAX_TTL: Duration = Duration::from_secs(30);
 
 const NO_INFO: &str = "scripts need the command INFO, which shows whether the server restarted";
