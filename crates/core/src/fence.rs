@@ -72,8 +72,8 @@ impl From<FencingToken> for i64 {
     }
 }
 
-/// Why a key that tenure derives from the lock's key cannot be used. The grant was refused, and
-/// nothing was written.
+/// Why a node cannot use one of a lock's derived keys, such as its fence key, or does not accept a
+/// fencing token for it. The request was refused, and nothing was written.
 ///
 /// ```
 /// # use tenure_core as tenure;
@@ -144,10 +144,10 @@ pub fn least_fencing_token(proposal: Option<FencingToken>, wall_us: u64) -> u64 
 /// Whether a fencing token is too far ahead to be written to a node: more than
 /// [`MAX_CLOCK_DISTANCE`] above both its clock and its last fencing token.
 ///
-/// If one counter is damaged, or came from a clock that was far ahead, it must not spread to the
-/// other nodes: no fencing tokens might be left, or all of them would stay ahead as long as the
-/// counter lives. A node whose own fencing tokens are ahead already, because its clock stepped
-/// back, simply continues from them.
+/// This keeps a damaged counter, or one from a clock that was far ahead, from spreading to the
+/// other nodes. It could use up their fencing tokens, or keep them ahead for as long as the counter
+/// lives. The last fencing token is compared too, so that a node whose clock has stepped back can
+/// continue from it.
 #[must_use]
 #[expect(clippy::cast_possible_truncation, reason = "an hour in microseconds fits")]
 pub fn is_far_ahead(fencing_token: FencingToken, last: Option<FencingToken>, wall_us: u64) -> bool {
@@ -177,9 +177,9 @@ pub fn agreeable(
 /// than this: see [`Retention::for_votes`](crate::Retention::for_votes).
 pub const MAX_CLOCK_DISTANCE: Duration = Duration::from_secs(60 * 60);
 
-/// The fencing token that an attempt proposes to several nodes: their clock in microseconds, as the
-/// client estimates it, and more than any fencing token the client has seen for this lock, unless
-/// that is far ahead.
+/// Returns the fencing token that an attempt proposes to all nodes. It is `wall_us`, the client's
+/// estimate of their clock, raised if needed to exceed `seen`, the largest fencing token seen for
+/// this lock. `seen` is ignored if it is far ahead of the clock.
 ///
 /// With a proposal, nodes with different last fencing tokens grant the same fencing token, so one
 /// round trip is enough.

@@ -1,4 +1,5 @@
-//! The holder of a lock, as people see it. Never a secret.
+//! The holder of a lock, as it is shown to people. This never includes the secret part of a tenure
+//! lock token.
 
 use std::{fmt, fmt::Write as _, sync::Arc, time::Duration};
 
@@ -48,7 +49,7 @@ impl HolderLabel {
     }
 
     /// The percent-encoded label, as stored in a token.
-    // Hidden, but it stays public because the first release exported it.
+    // Hidden, but it stays public because the first version of tenure exported it.
     #[doc(hidden)]
     #[must_use]
     pub fn encoded(&self) -> &str {
@@ -136,9 +137,9 @@ pub enum Holder {
 }
 
 impl Held {
-    /// Whether the key holds data, so that waiting for it is pointless: a value of another type, or
-    /// a long string, JSON or XML without a TTL. An empty string may be a lock whose TTL is set by
-    /// a second command.
+    /// Whether the key holds data rather than a lock, so that waiting for it is pointless. Data is
+    /// any value that is not a string, or a string without a TTL that is long or looks like JSON or
+    /// XML. An empty string is not data: it may be a lock whose TTL is set by a second command.
     #[must_use]
     pub fn is_data(&self) -> bool {
         match &self.holder {
@@ -159,7 +160,7 @@ impl Holder {
     /// Reads the holder from the value at a lock's key.
     ///
     /// A token of ours is 32 hex digits, `@`, and a label without spaces; anything else is foreign.
-    // Hidden, but it stays public because the first release exported it.
+    // Hidden, but it stays public because the first version of tenure exported it.
     #[doc(hidden)]
     #[must_use]
     pub fn from_value(value: &[u8]) -> Self {

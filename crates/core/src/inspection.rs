@@ -115,7 +115,8 @@ pub enum Source {
 pub struct Inspection {
     /// The holder, if the lock is held.
     pub held: Option<Held>,
-    /// Whether the holder is the leader of an election. Leaders before 0.1.2 do not say so.
+    /// Whether the holder is the leader of an election. Always false for a leader that runs a
+    /// version of tenure before 0.1.2.
     pub has_leader: bool,
     /// The readers or the holders of permits, if they hold the lock together. The holder is then
     /// named `shared`.
@@ -126,8 +127,8 @@ pub struct Inspection {
     pub fault: Option<FenceFault>,
     /// The first [`Inspection::MAX_WAITERS`] waiters, in order.
     pub waiters: Vec<Waiter>,
-    /// The number of waiters in the server's queue. A client with over eight callers puts only a
-    /// few of them there. `None` with several servers, which have no queue.
+    /// The number of waiters in the server's queue. A client with over eight callers for this lock
+    /// puts only a few of them there. `None` with several servers, which have no queue.
     pub waiting: Option<u64>,
     /// The server's wall clock, in microseconds since the epoch; ages are computed from it.
     pub(crate) wall_us: u64,
@@ -143,9 +144,9 @@ impl Inspection {
     #[deprecated(note = "use `Inspection::MAX_WAITERS`")]
     pub const MOST_WAITERS: usize = Self::MAX_WAITERS;
 
-    /// How long the holder has held the lock, by the server's clock, which its fencing token came
-    /// from. `None` if the lock is free, or held by shares or by another library, or if the fencing
-    /// token is not a plausible time.
+    /// How long the holder has held the lock, by the server's clock; a fencing token is also the
+    /// time of its grant. `None` if the lock is free, or held by shares or by another library, or
+    /// if the fencing token is not a plausible time.
     #[must_use]
     pub fn held_for(&self) -> Option<Duration> {
         if self.held.as_ref()?.holder.is_foreign() || self.shares.is_some() {

@@ -9,7 +9,7 @@ use std::time::Duration;
 /// the votes are split.
 #[derive(Clone, Debug)]
 pub(crate) struct JitterWindow {
-    /// The shortest round of votes so far.
+    /// The shortest time that an attempt's round of votes has taken so far.
     round: Duration,
     /// How often the votes have been split since another client was last known to hold the lock.
     splits: u32,
@@ -51,8 +51,8 @@ impl JitterWindow {
 /// single waiter pauses for 4 ms on average, and sixteen waiters are half a millisecond apart.
 const MIN: Duration = Duration::from_millis(8);
 
-/// The length of the window in rounds of votes, where rounds are slow. Two random attempts are then
-/// usually at least one round apart.
+/// The window lasts at least this many times as long as a round of votes. Two attempts at random
+/// times in it are then usually at least one round apart.
 const ROUNDS: u32 = 4;
 
 /// Upper limit for the measured round, so that one slow node does not widen the window.

@@ -84,8 +84,9 @@ impl RecordedCalendar {
         Self { expression: expression.to_owned(), zone: zone.to_owned(), ends_us }
     }
 
-    /// Whether the run's period has not ended at `wall_us`. A call that began then must not run the
-    /// job on another schedule.
+    /// Whether the run's period has not ended at `wall_us`. If so, a call with another schedule
+    /// that began at that time must not run the job, unless it is forced or takes over from this
+    /// schedule.
     #[must_use]
     pub const fn lasts_at(&self, wall_us: u64) -> bool {
         wall_us < self.ends_us
@@ -155,7 +156,7 @@ impl JobRecord {
     }
 
     /// Returns the record without its cron schedule, as it is kept under [`RecordName::last`].
-    /// Clients that do not support cron schedules read it there, and reject a record with extra
+    /// Older clients, which have no cron schedules, read that key too, and would reject the extra
     /// fields.
     #[must_use]
     pub fn without_calendar(&self) -> Self {
@@ -191,12 +192,14 @@ impl JobRecord {
         let holder = HolderLabel::from_encoded(word()?);
         let calendar = word().and_then(RecordedCalendar::read).map(Arc::new);
         let record = Self { number: fencing_token, period, attempt, state, holder, calendar };
-        // Only one spelling of each record is valid.
+        // Accept the text only if formatting the record gives it back, so that each record has one
+        // valid spelling.
         (record.to_string() == text).then_some(record)
     }
 
-    /// Whether this is a success in a named period. The copy under [`RecordName::last`] lacks the
-    /// period's name, so only [`RecordName::retirement`] tells whether it retired the job.
+    /// Whether this run may have retired the job, which is recorded as a success in the named
+    /// period `retired`. Records do not contain the period's name, so a copy under
+    /// [`RecordName::last`] must be checked against [`RecordName::retirement`].
     #[must_use]
     pub const fn may_be_retirement(&self) -> bool {
         self.period == 0 && matches!(self.state, JobState::Succeeded { .. })
@@ -241,12 +244,13 @@ pub enum JobTurn {
 }
 
 impl JobTurn {
-    /// Decides by the record of the last run. The decision is final only if the client holds the
-    /// lock, since another client may run the job after the record was read.
+    /// Decides from the record of the last run whether the job is due in `period`. The decision is
+    /// final only if the client holds the lock, since another client may run the job after the
+    /// record was read.
     #[must_use]
     pub fn of(last: Option<JobRecord>, period: u64, retries: u32) -> Self {
-        // The record may belong to a later period: with several servers, another client may have
-        // used other clocks.
+        // Treat a record of a later period like one of this period. With several servers, the
+        // client that wrote it may have read other servers' clocks.
         let Some(last) = last.filter(|last| last.period >= period) else {
             return Self::Due { period, attempt: 1 };
         };

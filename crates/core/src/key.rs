@@ -16,8 +16,8 @@ pub const RESERVED_SUFFIXES: [&str; 6] = [
     ":tenure.shares",
 ];
 
-/// The beginnings of the key suffixes of job records and commit receipts. A lock key must not
-/// contain any of them.
+/// Substrings that mark the keys of job records and commit receipts. A lock key must not contain
+/// any of them.
 const RESERVED_PARTS: [&str; 4] =
     [":tenure:run.", ":tenure.run.", ":tenure:commit.", ":tenure.commit."];
 
@@ -97,7 +97,7 @@ impl LockKey {
     }
 
     /// The key of this lock's fencing counter, in the same Cluster slot if possible.
-    // Hidden, but it stays public because the first release exported it.
+    // Hidden, but it stays public because the first version of tenure exported it.
     #[doc(hidden)]
     #[must_use]
     pub fn fence(&self) -> Vec<u8> {
@@ -105,7 +105,7 @@ impl LockKey {
     }
 
     /// The key of this lock's wait queue, in the same Cluster slot if possible.
-    // Hidden, but it stays public because the first release exported it.
+    // Hidden, but it stays public because the first version of tenure exported it.
     #[doc(hidden)]
     #[must_use]
     pub fn queue(&self) -> Vec<u8> {
@@ -113,7 +113,7 @@ impl LockKey {
     }
 
     /// Whether the derived keys are in this key's Cluster slot.
-    // Hidden, but it stays public because the first release exported it.
+    // Hidden, but it stays public because the first version of tenure exported it.
     #[doc(hidden)]
     #[must_use]
     pub fn has_slot_mates(&self) -> bool {
@@ -125,7 +125,7 @@ impl LockKey {
         self.derived("run.*").concat()
     }
 
-    /// The key of the record of a run, in the same Cluster slot wherever one exists.
+    /// The key of this lock's job record `name`, in the same Cluster slot if possible.
     pub(crate) fn record(&self, name: &RecordName) -> Self {
         Self(self.derived(&format!("run.{}", name.as_str())).concat().into())
     }
@@ -147,8 +147,8 @@ impl LockKey {
     }
 }
 
-/// The part of a key that Cluster hashes, unless that is all of it: the non-empty text between the
-/// first `{` and the next `}`.
+/// Returns the key's hash tag: the non-empty text between the first `{` and the next `}`. Cluster
+/// hashes only this tag, or the whole key if there is none.
 pub(crate) fn hash_tag(key: &[u8]) -> Option<&[u8]> {
     let rest = key.get(key.iter().position(|&byte| byte == b'{')? + 1..)?;
     let tag = rest.get(..rest.iter().position(|&byte| byte == b'}')?)?;

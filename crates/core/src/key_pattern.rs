@@ -51,7 +51,7 @@ impl KeyPattern {
         Ok(Self { prefix: prefix.to_vec(), parts })
     }
 
-    /// Whether the key is the prefix and a name that matches the glob.
+    /// Whether the key consists of the prefix, followed by a non-empty name that matches the glob.
     #[must_use]
     pub fn matches(&self, key: &LockKey) -> bool {
         let name = key.as_bytes().strip_prefix(self.prefix.as_slice());

@@ -14,8 +14,8 @@
 //!    on a server in Lua; [`Attempt`] and [`LeaseState`];
 //! 4. [`Wait`] and [`Waiting`]: attempts until a deadline.
 //!
-//! The crate `tenure` re-exports the part that users need. What only an engine needs of these types
-//! is in [`wire`], and what it needs to find the server of a lock is in [`topology`].
+//! The crate `tenure` re-exports the types that users need. [`wire`] has the operations on them
+//! that only the engine needs, and [`topology`] has what the engine needs to find a lock's server.
 
 mod attempt;
 mod backoff;

@@ -44,7 +44,7 @@ pub enum LossReason {
 }
 
 impl LossReason {
-    /// One word that never changes, as in the JSON of the command: `expired`, `paused`, `gone`,
+    /// The reason's stable name, as in the command's JSON output: `expired`, `paused`, `gone`,
     /// `taken`, `max_hold`, `released` or `stopped`.
     #[must_use]
     pub const fn name(&self) -> &'static str {

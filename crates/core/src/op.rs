@@ -7,11 +7,11 @@ use crate::{
 
 /// One atomic step on one node: a script on a server, or a transaction in a store.
 ///
-/// Each op is sent with a request number, which begins the server's reply, so a reply is never
-/// matched to another request.
+/// Each op is sent with a request number, which the server repeats at the start of its reply. So a
+/// reply is never matched to another request.
 ///
-/// If the token of an acquisition, a resumption, a renewal or a release has the terms of a
-/// [`Share`](crate::Share), the op concerns that share. It then has no proposal, fencing token or
+/// The lock token of an acquisition, a resumption, a renewal or a release may encode a
+/// [`Share`](crate::Share). The op then concerns that share, and has no proposal, fencing token or
 /// cool-down. A renewal that includes a share must contain only shares, all of one lock.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_enums, reason = "every node must carry out every op")]
@@ -56,10 +56,10 @@ pub enum Op {
         leave_tombstone: bool,
         /// If the token holds the lock, keep the lock for a while instead of handing it over.
         cool_down: Option<CoolDown>,
-        /// The lease's fencing token, given only with several nodes and if the lock token had
-        /// acquired the lock. If the lock token still holds the lock, first raise the node's last
-        /// fencing token to this value, so that all nodes agree on the next. After the release,
-        /// notify the waiters on the lock's channel.
+        /// The lease's fencing token. It is given only in a quorum, and only if the attempt had
+        /// acquired the lock. If the lock token still holds the lock, the node first raises its
+        /// last fencing token to this value, so that all nodes grant the same one next. After the
+        /// release, the node notifies the waiters on the lock's channel.
         fencing_token: Option<FencingToken>,
         /// The callers of this client whose time has run out since its last report.
         timeouts: Option<Timeouts>,
@@ -102,8 +102,8 @@ pub enum Op {
     /// Write the record of a run, if this very token holds the lock. It becomes the record of the
     /// last run too.
     WriteRecord(WriteRecord),
-    /// Give the receipt of a commit a new TTL, if the node has it. A replica that has this write
-    /// also has the commit. Only servers have receipts.
+    /// Give the receipt of a commit a new TTL, if the node has it. Writes replicate in order, so a
+    /// replica that acknowledges this write also has the commit. Stores have no receipts.
     TouchReceipt(TouchReceipt),
     /// Read the node's wall clock.
     Clock,
@@ -255,8 +255,8 @@ pub struct ForceRelease {
 pub struct Inspect {
     /// The lock.
     pub key: LockKey,
-    /// Also answer if the node cannot prove that it is a primary: on a replica, or for a user
-    /// without write permission. [`Inspection::source`](crate::Inspection::source) says which.
+    /// Answer even if the node cannot confirm that it is a primary, because it is a replica or the
+    /// user may not write. [`Inspection::source`](crate::Inspection::source) says which.
     pub allow_stale: bool,
 }
 

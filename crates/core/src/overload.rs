@@ -1,9 +1,9 @@
 //! The order of waiters under overload.
 //!
 //! When waiters time out, a FIFO queue always serves the one closest to its deadline, whose time
-//! then runs out while it holds the lock. Once grants are wasted in this way, each new waiter draws
-//! a random [`head_start`], unless it can wait long. Exclusion and fencing do not depend on this
-//! order.
+//! then runs out while it holds the lock. Once grants are wasted in this way, each new waiter is
+//! queued as if it had arrived earlier by a random [`head_start`]. Waiters that can wait long get
+//! none. Exclusion and fencing do not depend on this order.
 
 use std::time::Duration;
 
@@ -17,19 +17,20 @@ pub const CROWD_TIMEOUTS: u32 = 8;
 /// prolongs an overload.
 pub const MAX_SPREAD: Duration = Duration::from_secs(5);
 
-/// The first hex digits of the lock token of a caller that can wait long. Such a caller draws no
-/// head start, and another caller's draw does not change its ticket.
+/// The first hex digits of the lock token of a caller that can wait long. Such a caller gets no
+/// head start: neither when it joins the queue, nor later when another caller joins behind it.
 pub(crate) const PATIENT: &str = "ffff";
 
 /// A report of callers whose time has run out while they waited for a lock or held it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_structs, reason = "a report is these two things")]
 pub struct Timeouts {
-    /// [`CROWD_TIMEOUTS`] or more if most of a client's many callers time out. A lower count
-    /// concerns only the reporting caller, and counts as a wasted grant if that caller holds the
-    /// lock. A count of zero is ignored.
+    /// The kind of report. [`CROWD_TIMEOUTS`] or more means that most of a client's many callers
+    /// time out. A lower value means that only the reporting caller timed out; if it holds the
+    /// lock, the node records a wasted grant. Zero is ignored.
     pub count: u32,
-    /// For how long an overload lasts if this report begins it. Clients derive it from their waits.
+    /// How long an overload lasts if this report begins it. Clients derive it from how long their
+    /// callers wait.
     pub longest_wait: Duration,
 }
 

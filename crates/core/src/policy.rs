@@ -20,12 +20,12 @@ pub struct Policy {
 
 /// Whether clients of other lock libraries use the same key.
 ///
-/// They poll, and take the lock only when they find it free. While waiters of tenure queue for it,
-/// it is never free. So the queue gives them *turns*, in which the lock stays free for up to
-/// 300 ms.
+/// Those clients poll, and take the lock only when they find it free. But tenure hands the lock
+/// from one waiter to the next, so it is never free while any wait. So the queue gives other
+/// libraries *turns*, in which the lock stays free for up to 300 ms.
 ///
-/// The setting matters only for a single server, a cluster, or a primary with sentinels. Other
-/// libraries are excluded while the lock is held, whatever it says.
+/// The setting matters only for a single server, a cluster, or a primary with sentinels. With any
+/// setting, other libraries cannot take the lock while it is held.
 ///
 /// ```
 /// # use tenure_core as tenure;
@@ -47,8 +47,8 @@ pub enum OtherLibraries {
 
 /// How long the fence key outlives its lock, in whole milliseconds.
 ///
-/// Fencing tokens follow the node's clock, so the key matters only if that clock steps back by more
-/// than the time between two holders.
+/// Fencing tokens are taken from the node's clock, so the fence key is needed only if that clock
+/// steps back by more than the time between two grants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Retention(u64);
 
@@ -56,7 +56,7 @@ impl Retention {
     /// Ten minutes. `lib/release.lua` has the same default.
     pub const DEFAULT: Self = Self(600_000);
 
-    /// One day: the retention of the releases up to commit cb1315d.
+    /// One day: the retention in versions of tenure up to commit cb1315d.
     pub const DAY: Self = Self(86_400_000);
 
     /// The shortest retention.
@@ -103,8 +103,8 @@ impl Retention {
         Duration::from_millis(self.0)
     }
 
-    /// The TTL of a fence key in milliseconds. The retention begins when the lock has ended, and
-    /// when the clock has passed the fencing token.
+    /// Returns the TTL for a fence key, in milliseconds. The retention starts only once the lock
+    /// has expired and the node's clock has passed the fencing token, read as a time.
     pub(crate) fn fence_ms(self, lock_ms: u64, fencing_token: FencingToken, wall_us: u64) -> u64 {
         let ahead_ms = fencing_token.get().saturating_sub(wall_us).div_ceil(1_000);
         lock_ms.max(ahead_ms) + self.0

@@ -20,16 +20,17 @@ impl Channel {
 
     /// The channel of a new connection to a server, from 64 random bits.
     ///
-    /// The suffix `:2` tells scripts that the client reads grant messages that include a fencing
-    /// token. The first two releases name their channels like [`Channel::new`], and each reads only
-    /// its own form of the message, so scripts send both forms to such channels.
+    /// The suffix `:2` tells scripts that the client understands grant messages with a fencing
+    /// token. The first two versions of tenure use no suffix, like [`Channel::new`], and each
+    /// understands a different form of the message. So scripts send both forms to a channel without
+    /// the suffix.
     #[must_use]
     pub fn of_connection(random: u64) -> Self {
         Self::named(&format!("tenure:{random:016x}:2"))
     }
 
-    /// The channel of a connection to a cluster node for the locks in one slot. It is in that slot
-    /// itself.
+    /// The channel of a connection to a cluster node, for the locks in one slot. Its name has a
+    /// hash tag that puts it in the same slot.
     #[must_use]
     pub fn of_slot(slot: Slot, random: u64) -> Self {
         Self::named(&format!("tenure:{{{}}}:{random:016x}:2", slot.tag()))
@@ -54,14 +55,14 @@ impl Channel {
         Self::named("-")
     }
 
-    /// The placeholder for the granted channel in a notification that only tells a waiter to ask
-    /// again, and blames no client.
+    /// The placeholder `?`, which replaces the granted channel in a notification. It tells a waiter
+    /// to ask again, without suggesting that any client is frozen.
     pub(crate) fn no_suspect() -> Self {
         Self::named("?")
     }
 
     /// Whether this is a real client's channel, and not one of the placeholders `-` and `?`. Only a
-    /// real channel can be suspected of belonging to a stopped client.
+    /// real channel can be reported to a node as that of a frozen client.
     #[must_use]
     pub fn is_of_client(&self) -> bool {
         !matches!(self.as_bytes(), b"-" | b"?")
@@ -100,8 +101,9 @@ impl fmt::Debug for Channel {
     }
 }
 
-/// The sort key of a waiter in the queue: the server's clock when it joined, in microseconds, and
-/// larger than the ticket before it. Under overload, a random head start is subtracted.
+/// The sort key of a waiter in the queue: the server's clock when it joined, in microseconds,
+/// raised if needed to exceed the previous waiter's ticket. Under overload, a random head start is
+/// subtracted.
 ///
 /// ```
 /// # use tenure_core as tenure;
@@ -134,8 +136,9 @@ impl Ticket {
 pub struct Entry {
     /// The channel on which the waiter is notified.
     pub channel: Channel,
-    /// The TTL that a hand-over gives the key: the lock's own if the waiter may rely on the
-    /// notification, and a short one if it confirms the grant anyway.
+    /// The TTL that the key gets when the lock is handed to this waiter. It is the lock's full TTL
+    /// if the waiter may use the lock on the notification alone. It is short if the waiter will
+    /// confirm the grant with a request.
     pub grant_ttl: Ttl,
 }
 
@@ -171,15 +174,15 @@ pub struct WaiterInfo {
     pub backdate: Option<Duration>,
     /// The waiter's entry from an earlier connection, which the new entry replaces.
     pub previous: Option<Entry>,
-    /// The channel of a client that may be stopped, because its last grant was neither renewed nor
-    /// confirmed in time. If that grant has expired, the node removes the channel's waiters from
-    /// the queue.
+    /// The channel of a client whose process may be frozen, because its last grant was neither
+    /// renewed nor confirmed in time. If that grant has expired, the node removes the channel's
+    /// waiters from the queue.
     pub suspect: Option<Channel>,
 }
 
 impl WaiterInfo {
-    /// Returns the backdate to send to a node, in microseconds: at least 1, and no more than Lua
-    /// subtracts exactly. `None` if the waiter has a ticket or no backdate.
+    /// Returns the backdate to send to a node, in microseconds. It is at least 1, and capped so
+    /// that Lua's arithmetic stays exact. `None` if the waiter has a ticket or no backdate.
     pub(crate) fn backdate_us(&self) -> Option<u64> {
         if self.ticket.is_some() {
             return None;
@@ -193,8 +196,8 @@ impl WaiterInfo {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_enums, reason = "a waiter must know every message")]
 pub enum Notification {
-    /// The lock was handed to the token. See [`GrantProof`](crate::GrantProof) for whether it may
-    /// rely on that.
+    /// The lock was handed to this waiter. [`GrantProof`](crate::GrantProof) decides whether the
+    /// waiter may use it without confirming the grant.
     Grant {
         /// The waiter's channel.
         to: Channel,
@@ -203,8 +206,9 @@ pub enum Notification {
         /// The fencing token of the grant. Without one, the waiter must confirm the grant.
         fencing_token: Option<FencingToken>,
     },
-    /// The lock was handed to another waiter, which may be stopped. The recipient should poll when
-    /// that grant ends, and name that waiter's channel as suspect.
+    /// The lock was handed to another waiter, whose process may be frozen. When that grant ends,
+    /// the recipient should poll and pass `granted` as the suspect channel, so that the server can
+    /// drop that channel's waiters.
     SuccessorWatch {
         /// The waiter's channel.
         to: Channel,
@@ -288,8 +292,8 @@ pub(crate) const TOMBSTONE_MS: u64 = 60_000;
 /// How much longer the queue's key lives than the lock's: longer than any waiter's pause.
 pub(crate) const QUEUE_EXTRA_MS: u64 = 90_000;
 
-/// Stands for the clients of other libraries: as a member of the queue, and as the holder of the
-/// lock while it is their turn. No client has this token.
+/// A placeholder lock token for all clients of other libraries. It marks their place in the queue,
+/// and is reported as the holder while the lock is left free for them. No client has this token.
 pub(crate) const OTHERS: &str =
     concat!("00000000000000000000000000000000", "@clients%20of%20other%20libraries");
 
@@ -299,47 +303,49 @@ pub(crate) const OVERLOAD: &str = "!overload";
 /// The queue member whose presence says that some tickets include a random head start.
 pub(crate) const DRAWS: &str = "!overload draws";
 
-/// The queue member that counts wasted grants since the last finished hold. A grant is wasted if
-/// its caller's time runs out before the release.
+/// The queue member that counts the wasted grants since a holder last finished in time. A grant is
+/// wasted if its caller's time runs out before the release.
 pub(crate) const WASTED: &str = "!overload wasted";
 
 /// How long the lock stays free for other libraries: longer than most of them pause between two
 /// polls, which is 50 to 250 ms.
 pub(crate) const TURN_MS: u64 = 300;
 
-/// The longest interval between two turns of other libraries, after a turn in which no waiter saw
-/// one of their clients take the lock.
+/// The longest time until the lock is next left free for other libraries, if no waiter saw them
+/// take it the last time.
 pub(crate) const MAX_REST_US: u64 = 2_000_000;
 
-/// The shortest interval between two turns of other libraries, after a turn in which no waiter saw
-/// one of their clients take the lock.
+/// The shortest time until the lock is next left free for other libraries, if no waiter saw them
+/// take it the last time.
 pub(crate) const MIN_REST_US: u64 = 100_000;
 
-/// How long a queue is busy before other libraries get a turn, if none of them is known to exist.
-/// These turns cost it 1.5 % of its time.
+/// How long a queue must be busy before the lock is left free for other libraries, if none has been
+/// seen using it. These pauses cost the queue 1.5 % of its time.
 pub(crate) const UNSEEN_REST_US: u64 = 20_000_000;
 
-/// The longest delay of the next turn of other libraries after they have kept the lock from our
-/// waiters. Up to this limit, the waiters get as much time as the other libraries took.
+/// After other libraries have kept the lock from our waiters, the waiters get an equally long time
+/// before the lock is left free for those libraries again. This is the limit of that time.
 pub(crate) const MAX_KEPT_US: u64 = 1_000_000;
 
-/// Waiters that are served between two turns of other libraries.
+/// How many waiters are served before the lock is left free for other libraries again.
 pub(crate) const WAITERS_BETWEEN: usize = 2;
 
-/// The lowest score of a ticket. A lower score is the end, in milliseconds, of a turn of other
-/// libraries that has begun.
+/// The lowest score of a ticket. A lower score means that the lock is being left free for other
+/// libraries, and is the time in milliseconds at which that ends.
 pub(crate) const FIRST_TICKET: u64 = 100_000_000_000_000;
 
 /// The most queue entries that one hand-over examines: about 0.5 ms of server time if all are dead.
 pub(crate) const MAX_SERVED: usize = 64;
 
-/// The most queue entries examined to find a successor watch (a waiter that polls when a grant
-/// ends), if the lock passes within a client that is known to run. A client with thousands of
-/// waiters would otherwise have them all examined at each release.
+/// A hand-over asks one waiter to poll when the grant ends, in case the new holder is frozen. This
+/// is the most queue entries examined to find that waiter if the lock stays within the releasing
+/// client, which is known to run. Without a limit, each release could examine thousands of that
+/// client's waiters.
 pub(crate) const NEAR_WATCH_CANDIDATES: usize = 16;
 
-/// The most queue entries examined to find a successor watch if the lock passes to a client that
-/// may be stopped: about 10 ms of server time.
+/// A hand-over asks one waiter to poll when the grant ends. This is the most queue entries examined
+/// to find that waiter if the lock passes to a client that may be frozen: about 10 ms of server
+/// time.
 pub(crate) const FAR_WATCH_CANDIDATES: usize = 4_096;
 
 #[cfg(test)]

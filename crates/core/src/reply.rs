@@ -86,8 +86,8 @@ pub enum Reply {
     Polled(Vec<PollAnswer>),
     /// The answer to a checked op.
     Checked {
-        /// Whether the answer counts as a vote if it concerns the caller's own key. What it says
-        /// about another holder is true in any case.
+        /// Whether the node's answer about the caller's own grant counts as a vote. An answer that
+        /// names another holder is valid in any case.
         eligibility: Eligibility,
         /// The answer.
         reply: Box<Self>,
@@ -175,8 +175,8 @@ pub enum Confirmation {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_enums, reason = "every caller must face every answer")]
 pub enum Release {
-    /// The lock was released. This was its holder: the token's own client, unless the release was
-    /// forced.
+    /// The lock was released. The value is its former holder, which is the caller unless the
+    /// release was forced.
     Released(Holder),
     /// The lock was not held.
     Free,
@@ -195,8 +195,8 @@ pub enum Next {
     Nobody,
     /// The lock was handed to the next waiter.
     Waiter,
-    /// The lock stays free for a moment, since it is the turn of other libraries. The next waiter
-    /// will poll after that.
+    /// The lock is left free for a moment, so that clients of other libraries can take it. The next
+    /// waiter will poll after that.
     Others,
     /// Many dead waiters were removed from the queue, and there are more. Repeat the request at
     /// once.

@@ -1,9 +1,9 @@
 //! Safe display of text that others wrote.
 //!
 //! Keys, labels, values, addresses, servers' messages and arguments come from outside. Only `Shown`
-//! turns them into text for a terminal or a log, and `cargo xtask tidy` looks for other ways. The
-//! command's JSON escapes the same characters by their code points, and adds a key that is not text
-//! in hex.
+//! may turn them into text for a terminal or a log, and `cargo xtask tidy` reports code that
+//! bypasses it. The command's JSON escapes the same characters by their code points, and also gives
+//! a key in hex if it is not text.
 
 use std::fmt::{self, Write as _};
 

@@ -29,7 +29,7 @@ impl Slot {
         self.0
     }
 
-    /// Four letters or digits that put a name into this slot, as its hash tag.
+    /// Returns a hash tag of four letters or digits that hashes to this slot.
     pub(crate) fn tag(self) -> String {
         // A test shows that the search finds a tag for every slot.
         let tag = tags().find(|tag| CRC.checksum(tag) % Self::COUNT == self.0).unwrap_or_default();

@@ -55,7 +55,8 @@ impl Table {
                 (Reply::Recorded(recorded), Vec::new())
             }
             Op::TouchReceipt(_) => (Reply::Touched { has_receipt: false }, Vec::new()),
-            // The table loses its rows only when all its clients end, so it is always eligible.
+            // A table lives as long as its clients and cannot forget their locks, so it is always
+            // eligible.
             Op::Checked { op, .. } => {
                 let (reply, notifications) = self.apply(at, present, op);
                 let eligibility = Eligibility::Eligible;

@@ -33,15 +33,16 @@ pub struct Token {
 
 impl Token {
     /// Creates the token of a new attempt from 128 random bits.
-    // Hidden, but it stays public because the first release exported it.
+    // Hidden, but it stays public because the first version of tenure exported it.
     #[doc(hidden)]
     #[must_use]
     pub fn new(random: u128, label: &HolderLabel) -> Self {
-        // Without `format!`, which takes longer.
+        // Build the text by hand, since `format!` is slower.
         let digits = random.to_be_bytes().map(|byte| [hex_digit(byte >> 4), hex_digit(byte & 0xf)]);
         let secret = str::from_utf8(digits.as_flattened()).unwrap_or_default();
         let text = [secret, "@", label.encoded()].concat();
-        // In an encoded label, two hex digits follow each `%`, so it cannot contain a share's `%p`.
+        // The new token cannot look like a share's, whose suffix begins with `%p`: in an encoded
+        // label, two hex digits follow each `%`.
         Self { text: text.into(), has_terms: false }
     }
 
@@ -81,9 +82,9 @@ impl Token {
 
 const SECRET_DIGITS: usize = 32;
 
-/// The last hex digits of the secret of a candidate in an election. Only monitoring reads them, so
-/// that it does not mistake a leader's long term for a stuck lock. Another token has them by a
-/// chance of one in 2^32.
+/// The last eight hex digits of the secret in an election candidate's lock token. Only monitoring
+/// reads them, so that it does not mistake a leader's long term for a stuck lock. Any other token
+/// ends in them with a chance of one in 2^32.
 const CANDIDATE: u128 = 0xe1ec_7ed0;
 
 /// Marks the random bits of a token as those of a candidate in an election.
@@ -103,7 +104,7 @@ const fn hex_digit(value: u8) -> u8 {
     if value < 10 { b'0' + value } else { b'a' + value - 10 }
 }
 
-/// Only the text counts, as [`Borrow`] requires.
+/// Hashes only the text, as [`Borrow`] requires.
 impl Hash for Token {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.text.hash(state);
@@ -132,7 +133,7 @@ impl FromStr for Token {
         let (random, label) = text.split_once('@').ok_or(TokenError)?;
         let hex = random.len() == SECRET_DIGITS
             && random.bytes().all(|b| b.is_ascii_digit() || (b'a'..=b'f').contains(&b));
-        // A space would end the token inside a queue entry.
+        // Reject spaces too, since they separate the fields of a queue entry.
         let printable = label.bytes().all(|b| b.is_ascii_graphic());
         let short = Share::split(label).0.len() <= HolderLabel::MAX_ENCODED;
         if hex && printable && short { Ok(Self::of_text(text)) } else { Err(TokenError) }

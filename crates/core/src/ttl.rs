@@ -43,8 +43,8 @@ impl Ttl {
         Self::at_least(Self::MIN_RENEWED, lifetime)
     }
 
-    /// Creates a TTL of at least `least`. The error names the minimum that applies, so a corrected
-    /// value does not fail again.
+    /// Creates a TTL of at least `least`. The error names `least` itself, so that a user who
+    /// corrects the value does not then fail on a higher minimum.
     fn at_least(least: Duration, lifetime: Duration) -> Result<Self, TtlError> {
         let error = |bound| Err(TtlError { lifetime, bound });
         if lifetime < least {
@@ -89,9 +89,9 @@ impl Ttl {
 
 /// The allowance for clocks that run at different rates: 1 % of the TTL, rounded up, plus 2 ms.
 ///
-/// If both rates are within 1±r, the allowance must be 2r of the TTL; 1 % covers r = 5 000 ppm, ten
-/// times the rate at which ntpd slews. The 2 ms cover the server's expiry precision and rounding, 1
-/// ms each, as in RedLock.net.
+/// If both clocks run within ±r of the true rate, the allowance must be 2r of the TTL. So 1 %
+/// covers r = 5 000 ppm, ten times the rate at which ntpd slews. The 2 ms cover the server's expiry
+/// precision and rounding, 1 ms each, as in RedLock.net.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Drift(Duration);
 

@@ -1,4 +1,5 @@
-//! What an engine needs of the core's types. The crate `tenure` does not re-export it.
+//! Operations on the core's types that only the engine needs. The crate `tenure` does not re-export
+//! them.
 
 use std::time::Duration;
 
@@ -8,7 +9,8 @@ use crate::{
     Share, Source, Ticket, Token, Ttl, TtlLeft, Waiter, inspection,
 };
 
-/// Stands for the clients of other libraries in the queue of a lock.
+/// The queue member that holds a place for the clients of other libraries, which do not queue
+/// themselves.
 pub const OTHERS: &str = crate::queue::OTHERS;
 
 /// The key of a lock's fencing counter, in the lock's Cluster slot if possible.
@@ -50,28 +52,29 @@ pub fn share_token(token: &Token, share: Share) -> Token {
     token.with_share(share)
 }
 
-/// A label of any length that fits a token: up to 192 bytes once it is percent-encoded.
+/// Creates a label that may exceed the usual limit. `None` if it does not fit into a token, which
+/// allows 192 bytes after percent-encoding.
 #[must_use]
 pub fn long_label(text: &str) -> Option<HolderLabel> {
     let label = HolderLabel::of_any_length(text);
     (label.encoded().len() <= HolderLabel::MAX_ENCODED).then_some(label)
 }
 
-/// The pattern of the keys of a lock's records, in the lock's Cluster slot wherever such a key
-/// exists.
+/// The pattern that matches the keys of a lock's job records. They are in the lock's Cluster slot
+/// if possible.
 #[must_use]
 pub fn record_keys(lock: &LockKey) -> Vec<u8> {
     lock.records()
 }
 
-/// The key of a run's record, which is that of its row in a store too.
+/// The key of a job record, both on a server and in a store.
 #[must_use]
 pub fn record_key(lock: &LockKey, name: &RecordName) -> LockKey {
     lock.record(name)
 }
 
-/// The keys under which a run's record is written, each with its form there and how long it is
-/// kept.
+/// Returns the two writes that store a run's record, each as key, record and TTL: one under `name`,
+/// and one as the last run.
 #[must_use]
 pub fn records(
     lock: &LockKey,

@@ -1,8 +1,8 @@
 //! One round of votes for one acquisition.
 //!
-//! A round is decided when no further reply can change it. It needs a majority of *equal* fencing
-//! tokens, not the largest of all. A node whose counter is above them does not count and delays
-//! nothing, which saves the confirmation when one counter is ahead.
+//! A round is decided when no further reply can change it. It needs a majority of nodes with
+//! *equal* fencing tokens, even if another node has a larger one. That node is left out of the
+//! majority and is not waited for, so one counter that is ahead costs no extra round trip.
 
 mod node_state;
 #[cfg(test)]
@@ -20,18 +20,18 @@ pub use self::{
 };
 use crate::{Confirmation, FencingToken, NodeId, Quorum, Timestamp, Ttl, agreeable};
 
-/// One round of votes, followed by agreement on a fencing token. It uses its own token, which no
-/// later attempt reuses.
+/// One round of votes, followed by agreement on a fencing token. Each attempt has its own lock
+/// token, which no later attempt reuses.
 ///
 /// # The fencing token
 ///
-/// Each node numbers its grant from its own counter, and the counters differ, for example after an
-/// attempt that reached only some nodes. The attempt has a fencing token once a majority of nodes
-/// *had exactly that last fencing token while this attempt held the lock there*. If a majority
-/// grants the same fencing token, that is already true. Otherwise the nodes that still hold our key
-/// are asked to raise their last fencing token to the largest one that is not
-/// [far ahead](agreeable) of what a majority can have. This costs one more round trip. After two
-/// such rounds the attempt fails.
+/// Each node takes a grant's fencing token from its own counter. The counters may differ, for
+/// example after an attempt that reached only some nodes. The attempt has a fencing token once a
+/// majority of nodes *had exactly that last fencing token while this attempt held the lock there*.
+/// If a majority grants the same fencing token, that is already true. Otherwise the attempt sends
+/// *confirmations*: it asks the nodes that still hold our key to raise their last fencing token to
+/// a common value. That value is the largest granted one that is not [far ahead](agreeable) of the
+/// others. This costs one more round trip. After two such rounds the attempt fails.
 ///
 /// This is sufficient whatever clocks do. The majorities of two attempts share a node. On that node
 /// one attempt held the lock before the other, last fencing tokens never fall, and each grant
@@ -49,9 +49,9 @@ use crate::{Confirmation, FencingToken, NodeId, Quorum, Timestamp, Ttl, agreeabl
 ///   behind the first request on the same connection. Pass the answer, or `None`, to
 ///   [`Attempt::handle_confirmed`].
 /// * Call [`Attempt::handle_time`] at the time that [`Attempt::poll_timer`] returns.
-/// * Stop once [`Attempt::outcome`] returns one. Unless the lock was acquired, send a release to
-///   each node that [`Attempt::poll_undo`] returns, behind the requests on the same connection.
-///   Repeat it until the node answers or the TTL is over.
+/// * Stop once [`Attempt::outcome`] returns an outcome. Unless the lock was acquired, send a
+///   release to each node that [`Attempt::poll_undo`] returns, behind the requests on the same
+///   connection. Repeat the release until the node answers or the TTL is over.
 ///
 /// Votes may still be passed in after the outcome, and do not change it. But a node that granted
 /// late [holds](Attempt::holds) the key, so the lease must include it.
@@ -66,8 +66,8 @@ pub struct Attempt {
     nodes: Vec<NodeState>,
     /// The largest fencing token that any node reported.
     seen: Option<FencingToken>,
-    /// The end of the grace period: until then the attempt waits for equal fencing tokens, before
-    /// it starts the first round of confirmations.
+    /// Until this time the attempt waits for a majority to grant equal fencing tokens. After it,
+    /// the attempt asks the nodes to confirm a common one.
     grace: Option<Timestamp>,
     /// The fencing token that nodes are asked to confirm.
     confirming: Option<FencingToken>,
@@ -75,8 +75,9 @@ pub struct Attempt {
     outcome: Option<Outcome>,
 }
 
-/// The maximum number of rounds of confirmations. The second round covers lost replies, and a node
-/// whose lost grant had a larger fencing token than any that arrived.
+/// How often an attempt may ask the nodes to agree on a fencing token. A second round is needed if
+/// replies are lost, or if a node whose grant never arrived turns out to have a larger fencing
+/// token.
 const MAX_ROUNDS: u8 = 2;
 
 impl Attempt {
@@ -134,8 +135,8 @@ impl Attempt {
         Some((NodeId(index), fencing_token))
     }
 
-    /// Records a node's answer to a confirmation at `now`; `None` if it did not answer in time, or
-    /// if the reply does not answer the question.
+    /// Records a node's answer to a confirmation at `now`. `answer` is `None` if the node did not
+    /// answer in time, or sent another kind of reply.
     pub fn handle_confirmed(&mut self, now: Timestamp, node: NodeId, answer: Option<Confirmation>) {
         if let Some(Confirmation::Ours(fencing_token)) = answer {
             self.seen = self.seen.max(Some(fencing_token));
@@ -149,9 +150,9 @@ impl Attempt {
     /// When to call [`Attempt::handle_time`] if nothing happens before; `None` once there is an
     /// outcome.
     ///
-    /// Before it asks for confirmations, the attempt waits for one more node to grant an equal
-    /// fencing token, but no longer than the round has taken so far, since a confirmation would
-    /// take about as long.
+    /// If a majority has granted different fencing tokens, the timer limits the wait for further
+    /// grants that could make a majority equal. That wait is as long as the attempt had taken until
+    /// then, since asking for confirmations would take about as long.
     #[must_use]
     pub fn poll_timer(&self) -> Option<Timestamp> {
         let grace = if self.rounds == 0 { self.grace } else { None };
@@ -170,7 +171,7 @@ impl Attempt {
     }
 
     /// The largest fencing token that any node reported. The next attempt proposes a larger one. A
-    /// release may write it to the nodes, so that all of them grant the same fencing token next.
+    /// release may write this value to the nodes, so that their counters agree at the next grant.
     #[must_use]
     pub const fn seen(&self) -> Option<FencingToken> {
         self.seen
@@ -207,8 +208,8 @@ impl Attempt {
     /// Whether the votes are split so far: some nodes refused, and no holder has a majority. In
     /// that case the lock may have no holder, so there is no lease to wait out.
     ///
-    /// Several holders may share a label, for example within one process; their fencing tokens
-    /// differ.
+    /// Holders are told apart by label and fencing token, since several may share a label, for
+    /// example within one process.
     #[must_use]
     pub fn is_split(&self) -> bool {
         let holders = || self.nodes.iter().filter_map(NodeState::refuser);
@@ -303,7 +304,7 @@ impl Attempt {
         for node in &mut self.nodes {
             node.to_confirm = node.can_be_asked(fencing_token);
         }
-        // If there is nobody left to ask, this round is over, too.
+        // Evaluate the new round at once: if too few nodes can be asked, it has already failed.
         self.agree(now, granted);
     }
 

@@ -9,7 +9,8 @@ pub struct NodeState {
     pub(super) vote: Option<Vote>,
     /// The largest fencing token that the node reported while we held the lock there.
     fencing_token: Option<FencingToken>,
-    /// Whether we held the lock on this node and lost it, or a confirmation found another holder.
+    /// Whether our key has vanished from this node after a grant, or a confirmation found another
+    /// holder there.
     lost: bool,
     /// The other holder that the node reported in its answer to a confirmation.
     taken: Option<Held>,
@@ -42,7 +43,8 @@ impl NodeState {
         self.unanswered = self.unanswered.saturating_sub(1);
         match answer {
             Some(Confirmation::Ours(fencing_token)) => self.is_ours(fencing_token),
-            // A key counts as lost only if it was seen: the request that sets it may still arrive.
+            // Mark our key as lost only if the node has reported it before. Otherwise the request
+            // that sets the key may still arrive.
             Some(Confirmation::Gone) => self.lost |= self.fencing_token.take().is_some(),
             Some(Confirmation::Other(held)) => {
                 (self.fencing_token, self.lost, self.taken) = (None, true, Some(held));
@@ -72,7 +74,7 @@ impl NodeState {
         }
     }
 
-    /// Returns the other holder because of which the node refused, if it refused.
+    /// Returns the other holder that this node reported, if any.
     pub(super) fn refuser(&self) -> Option<Refuser<'_>> {
         let fencing_token = match &self.vote {
             Some(Vote::Refused { last_fencing_token, .. }) => *last_fencing_token,
@@ -91,7 +93,8 @@ impl NodeState {
         !self.lost && self.refusal().is_none() && (self.to_confirm || self.unanswered > 0)
     }
 
-    /// Whether a confirmation could bring the node to this fencing token.
+    /// Whether to ask this node to confirm `fencing_token`: it may still have our key, and has not
+    /// reported that fencing token yet.
     pub(super) fn can_be_asked(&self, fencing_token: FencingToken) -> bool {
         !self.lost && self.refusal().is_none() && self.fencing_token != Some(fencing_token)
     }
@@ -113,8 +116,8 @@ impl Refuser<'_> {
     }
 }
 
-/// Returns the refusal whose key must expire before a majority may be free: after it, at most
-/// `spare` refusals remain. `None` if there are at most `spare` refusals anyway.
+/// Returns the refusal whose expiry could first leave a majority of nodes free. `spare` is the
+/// number of nodes that a majority can do without. `None` if at most that many refused.
 pub(super) fn last_to_end<'a>(
     refusals: impl Iterator<Item = &'a Held>,
     spare: usize,

@@ -1,4 +1,4 @@
-//! Random answers in random order.
+//! A property test that feeds an attempt random answers in random order.
 
 use proptest::prelude::*;
 

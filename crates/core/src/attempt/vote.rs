@@ -32,7 +32,7 @@ pub enum Outcome {
     /// several attempts hold a minority of the nodes each. In the second case all of them release
     /// their nodes and try again after different delays.
     ///
-    /// The refusal reported here is the one after whose end a majority may be free.
+    /// The value is the refusal whose expiry could first leave a majority of nodes free.
     Held(Held),
     /// The outcome is unknown: too many votes are unknown, or the fencing tokens differ.
     Unknown {

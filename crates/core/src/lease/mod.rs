@@ -29,9 +29,9 @@ pub struct LeaseState {
     /// The end of validity: the time before the last successful request was sent, plus the TTL,
     /// less the drift allowance.
     deadline: Timestamp,
-    /// When the next renewal is due. Without background renewal, it is `Timestamp::MAX`, except
-    /// after an extension: it is then the time of a check that this process still runs. A pause
-    /// that begins later is not blamed for an expiry.
+    /// When the next renewal is due. With manual renewal it is `Timestamp::MAX`, except after an
+    /// extension. It is then `excuse()`: a wake-up at that time shows that the process still ran,
+    /// so a later expiry is not reported as `Paused`.
     renew_at: Timestamp,
     in_flight: bool,
     /// Whether the last renewal went unanswered.
@@ -63,7 +63,8 @@ impl LeaseState {
         Self { granted: now, ..Self::new(sent, settings) }
     }
 
-    /// When the request that was granted was queued, or when the hand-over arrived.
+    /// When the successful request was queued or, for a lock that was handed over, when the
+    /// notification arrived.
     #[must_use]
     pub const fn granted(&self) -> Timestamp {
         self.granted
@@ -93,7 +94,8 @@ impl LeaseState {
         self.settings.max_hold.map_or(Timestamp::MAX, |longest| self.granted + longest)
     }
 
-    /// Ends the lease at this time at the latest, for a maximum hold that begins after the grant.
+    /// Brings the end of the maximum hold forward to `end`, unless it is earlier already. A
+    /// downgrade uses this, so that the reader keeps the writer's limit.
     pub fn limit_hold(&mut self, end: Timestamp) {
         if end < self.hold_until() {
             self.move_hold_end(end);
@@ -127,14 +129,16 @@ impl LeaseState {
 
     /// Whether to send a renewal now. If so, it counts as in flight until its answer is passed in.
     ///
-    /// `ahead` allows sending renewals that are due soon together with one that is due now.
+    /// A renewal that is due within `ahead` is sent early, so that it can share a batch with one
+    /// that is due now.
     #[must_use]
     pub fn poll_renewal(&mut self, now: Timestamp, ahead: Duration) -> bool {
         self.handle_time(now);
         let due = !self.in_flight && self.lost.is_none() && now + ahead >= self.renew_at;
         if due && !self.settings.renewed {
-            // There is no background renewal. This timer only checked that the process still runs,
-            // so that no pause is wrongly blamed for an expiry.
+            // With manual renewal there is nothing to send. This wake-up only shows that the
+            // process still ran at `excuse()`, so a later expiry is reported as `Expired`, not
+            // `Paused`.
             self.renew_at = Timestamp::MAX;
             return false;
         }
@@ -152,7 +156,8 @@ impl LeaseState {
     /// Records that the caller extended the lease to `ttl` with a request queued at `sent`. It can
     /// only move the deadline forward; a renewal in flight stays in flight.
     pub fn handle_extended(&mut self, now: Timestamp, sent: Timestamp, ttl: Ttl) {
-        // The answer may arrive after the loss, and a reported loss stays.
+        // The answer may arrive after the lease has ended. Check the time first, since a late
+        // answer must not undo a loss.
         self.handle_time(now);
         if self.lost.is_some() {
             return;
@@ -190,9 +195,9 @@ impl LeaseState {
         }
     }
 
-    /// The latest start of a pause that can be blamed for the loss. A pause that began later left
-    /// enough time for a renewal before it. No pause is blamed after a failed renewal, nor for a
-    /// lease that nobody has renewed or extended.
+    /// An expiry is reported as `Paused` only if the process's pause began by this time. A pause
+    /// that began later left enough time to renew before it. Returns time zero, which rules out
+    /// every pause, if the last renewal failed, or if a manually renewed lease was never extended.
     #[must_use]
     pub fn excuse(&self) -> Timestamp {
         let was_extended = self.deadline > self.granted + self.settings.ttl.validity();
@@ -203,9 +208,10 @@ impl LeaseState {
         }
     }
 
-    /// When to renew after a success at `sent`: after a third of the validity, and at least two
-    /// thirds of it before the deadline. A shorter extension by the caller does not move the
-    /// deadline.
+    /// When to renew after a successful request that was queued at `sent`. That is a third of the
+    /// validity later, or sooner if less than two thirds would be left by then, as after a short
+    /// extension that did not move the deadline. With manual renewal, returns the wake-up time
+    /// `excuse()`.
     fn renewal_after(&self, sent: Timestamp) -> Timestamp {
         if !self.settings.renewed {
             return self.excuse();
@@ -214,8 +220,8 @@ impl LeaseState {
         (sent + third).min(self.deadline.before(2 * third))
     }
 
-    /// The loss at `now` that even a [proof](LeaseState::handle_proved) cannot undo: any reason but
-    /// an expiry.
+    /// Returns why the lease is lost for good at `now`, if it is. An expiry is not final, since
+    /// [`LeaseState::handle_proved`] can undo it.
     #[must_use]
     pub fn final_loss(&self, now: Timestamp) -> Option<LossReason> {
         match self.lost() {
@@ -226,9 +232,9 @@ impl LeaseState {
         }
     }
 
-    /// Records the proof that the key has existed since the grant: the nodes raised its TTL when
-    /// asked at `sent`, and nothing can have created it again. A lease that had expired is held
-    /// again, as if it had been renewed then.
+    /// Records that a request queued at `sent` found our key and raised its TTL. Nothing can create
+    /// that key again, so it has existed since the grant. A lease that had expired by the local
+    /// clock is therefore held again, as if it had been renewed at `sent`.
     pub fn handle_proved(&mut self, now: Timestamp, sent: Timestamp) {
         self.handle_time(now);
         let ends = sent + self.settings.ttl.validity();

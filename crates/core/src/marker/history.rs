@@ -1,8 +1,9 @@
-//! Whether a server has taken over the data of a primary since its marker was written.
+//! Detects whether a server has been a replica since its marker was written, so that a primary's
+//! data may have replaced its locks.
 //!
 //! A new `master_replid` alone does not show that: a backup, a first replica and an expired backlog
-//! change it too. Nor does `master_replid2`, which a promotion sets, since an expired backlog clears
-//! it again. But a server counts the bytes that it receives as a replica.
+//! change it too. A promotion sets `master_replid2`, but an expired backlog clears it again. So the
+//! check also compares the server's count of the bytes that it has received as a replica.
 
 use super::Marker;
 
@@ -27,8 +28,8 @@ impl ReplicaHistory<'_> {
     /// had received as a replica when that id was written to the marker. Only a former replica has
     /// a receipt. No lock may use the key.
     ///
-    /// The receipt is not a field of the marker, since earlier releases close a server whose marker
-    /// has more than nine fields.
+    /// The receipt is not a field of the marker, since older versions of tenure treat a server as
+    /// closed if its marker has more than nine fields.
     pub const RECEIPT_KEY: &'static [u8] = RECEIPT_KEY.as_bytes();
 
     /// Whether the server has received no replication data since this marker was written. The

@@ -3,20 +3,21 @@
 //!
 //! Several servers guarantee mutual exclusion only if each remembers its grants. So each server has
 //! a *marker*: a string without a TTL that records the server's identity. If the marker is missing
-//! or records another identity, the server may have lost keys, unless it shows that only the
-//! identity has changed, as in a backup. It is then *closed*: its grants do not count as votes until
-//! every lock that it may have forgotten has expired, both by the server's clock and by the clock of
-//! its clients.
+//! or records another identity, the server may have lost keys. It is then *closed*: its grants do
+//! not count as votes until every lock that it may have forgotten has expired, both by the server's
+//! clock and by the clock of its clients. A server stays open if it can show that only its identity
+//! has changed, as happens during a backup.
 //!
-//! A marker is as old as the data around it, so it knows nothing about the locks that were lost.
-//! How long those may last is therefore never learned from earlier locks: each client says it for
-//! its own lock, and an operator may say it for all.
+//! When a server loses recent writes, it also loses recent changes to its marker. So the marker
+//! cannot record how long the lost locks may last. Instead, each client sends the span of its own
+//! lock, and an operator may declare a span for all locks.
 //!
 //! `testing/models` model-checks this rule, and finds the errors in simpler ones.
 //!
 //! Every script that grants, confirms, renews or resumes on one of several servers first reads the
-//! marker and `INFO replication`. The identity is `master_replid` and the database. An uptime would
-//! not do, since it follows the wall clock. A single server is not checked, and pays nothing.
+//! marker and `INFO replication`. The identity is `master_replid` and the database number. The
+//! server's uptime cannot serve to detect restarts, since it changes when the wall clock is set. A
+//! lock on a single server skips the check, and so has no extra cost.
 
 mod history;
 #[cfg(test)]
@@ -46,7 +47,7 @@ pub struct Marker {
     pub replid: String,
     /// The server may grant locks with at most this span.
     pub allowed_ms: u64,
-    /// The longest span that an operator has declared. Clients of earlier releases also raise it to
+    /// The longest span that an operator has declared. Older versions of tenure also raise it to
     /// the span of each of their locks.
     pub longest_ms: u64,
     /// The value of `longest_ms` when the marker was closed. The server stays closed at least this
@@ -79,8 +80,8 @@ pub enum MarkerCause {
 pub struct ServerIdentity {
     /// `master_replid` of `INFO replication`.
     pub replid: String,
-    /// Whether `master_replid2` is not zero: the server was a replica, or continues the data of
-    /// another.
+    /// Whether `master_replid2` is not zero: the server was a replica, or took over the data of
+    /// another server.
     pub has_second_replid: bool,
     /// `run_id` of `INFO server`.
     pub run_id: String,
@@ -123,9 +124,9 @@ pub enum MarkerMode {
     Check,
     /// The check writes nothing. The answer is the same as for [`MarkerMode::Check`].
     Peek,
-    /// An operator declares that a server without a marker has forgotten no lock, which opens the
-    /// server, and that no lock has a longer span than this one. See also
-    /// [`MarkerCheck::reopening`].
+    /// An operator makes two declarations. First, a server that had no marker is new and has
+    /// forgotten no lock, so it is opened at once. Second, no lock has a longer span than this
+    /// check's `span_ms`. See also [`MarkerCheck::reopening`].
     Open,
 }
 
@@ -135,7 +136,8 @@ pub enum MarkerMode {
 pub enum Eligibility {
     /// They count.
     Eligible,
-    /// They count from now on, since this request opened the server for the operator.
+    /// They count from now on, since this request carried an operator's declaration that opened the
+    /// server.
     Opened,
     /// They do not count.
     Closed(Closure),
@@ -145,7 +147,8 @@ pub enum Eligibility {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[expect(clippy::exhaustive_enums, reason = "every caller must face every answer")]
 pub enum Closure {
-    /// The server may have forgotten locks. They will have expired after this time.
+    /// The server may have forgotten locks. The duration is the time left until all of them have
+    /// expired.
     Forgetful(MarkerCause, Duration),
     /// The server hides its identity: `INFO` is not permitted in scripts.
     Hidden,
@@ -268,13 +271,15 @@ impl MarkerCheck {
             return false;
         }
         if marker.run_id == server.run_id {
-            // `master_replid2` shows a promotion even after `CONFIG RESETSTAT`. It equals the
-            // marker's id if the server never reached the primary that it was told to follow.
+            // The server has not restarted, so it has kept its data unless it has been a replica.
+            // `master_replid2` shows that even after `CONFIG RESETSTAT` has cleared the count of
+            // received bytes. If it equals the marker's id, the server was made a replica but never
+            // reached its primary.
             let has_followed = server.has_second_replid && history.second_replid != marker.replid;
             return !has_followed && history.has_received_nothing_since(marker);
         }
-        // A marker with another `run_id` is from before a restart, or was replicated from a
-        // primary.
+        // Another `run_id` means that the server has restarted, or has replicated the marker from a
+        // primary. Trust its data only if it is durable and was never a replica.
         let was_replica = server.has_second_replid || history.received_bytes.unwrap_or(0) > 0;
         self.is_durable && !was_replica
     }
@@ -300,8 +305,8 @@ impl MarkerCheck {
             return Eligibility::Eligible;
         }
         let needed = self.span_ms.max(marker.floor_ms);
-        // If a clock was set back, its wait starts again now. So no client waits longer than
-        // `needed` after its first check.
+        // If a clock was set back to before the time of closing, restart that clock's wait now. So
+        // no client waits longer than `needed` after its first check.
         marker.since_ms = marker.since_ms.min(now_ms);
         marker.client_since_ms = marker.client_since_ms.min(self.client_ms);
         let of_server = now_ms - marker.since_ms;

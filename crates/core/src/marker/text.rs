@@ -46,7 +46,8 @@ pub(super) fn is_open(text: &[u8], database: u64, replid: &str, span_ms: u64) ->
         let mut word = || std::str::from_utf8(words.next()?).ok();
         let is_known = whole(word()?)? == database && word()? == replid;
         let is_open = span_ms <= whole(word()?)?;
-        // The last word of a truncated marker may be incomplete, so another must follow.
+        // Require a fourth word: otherwise the marker may have been cut off in the middle of the
+        // third.
         (is_known && is_open && words.next().is_some()).then_some(())
     };
     first().is_some()

@@ -109,8 +109,8 @@ impl Row {
         }
     }
 
-    /// Writes the fence key, then the lock. The caller has checked the fencing token, so neither is
-    /// written alone.
+    /// Writes the fence key, then the lock's key. The caller has already checked the fencing token,
+    /// so nothing can fail between the two writes.
     pub(super) fn set(
         &mut self,
         at: NodeTime,
@@ -161,7 +161,7 @@ impl Row {
     pub(super) fn last_fencing_token(&self) -> Result<Option<FencingToken>, FenceFault> {
         let Some(stored) = &self.fence else { return Ok(None) };
         let StoredValue::Bytes(bytes) = &stored.value else { return Err(FenceFault::Type) };
-        // Only digits, as scripts write them, and few enough for a double to represent the number
+        // Accept only what scripts write: plain digits, of a number that a double represents
         // exactly.
         FencingToken::parse(bytes).map(Some).ok_or(FenceFault::Value)
     }

@@ -1,9 +1,9 @@
-//! Reads a lock on a server by plain commands.
+//! Reads a lock's state from a server with plain commands instead of a script.
 //!
 //! Plain commands write nothing, need no permission for scripts, and cost a server a fraction of
 //! what `inspect.lua` does. But they are not atomic: if the lock changes hands between two of them,
-//! the holder may appear with the TTL or the fencing token of the next holder. The replies fill a
-//! [`Row`], so the reference implementation interprets them.
+//! the holder may appear with the TTL or the fencing token of the next holder. The replies are put
+//! into a [`Row`], whose code then interprets them as it would in a store.
 
 use std::collections::BTreeSet;
 
@@ -44,7 +44,7 @@ impl Sighting {
         Self { inspection, record, scheduled: None, retirement: None, is_overloaded: false }
     }
 
-    /// Reads the row of a lock, and the row of its last run.
+    /// Builds the listing from two rows: that of the lock, and that of its job's last run.
     #[must_use]
     pub fn of_rows(at: NodeTime, mut lock: Row, last_run: Row) -> Self {
         lock.expire(at);
@@ -108,9 +108,9 @@ impl Question {
     }
 }
 
-/// A state machine that reads one lock with plain commands, in rounds. Most locks need one round,
-/// and the others two. Only waiters, named periods, and shares of several permits beside expired
-/// ones, need more.
+/// A state machine that reads one lock with plain commands. Most locks need one round trip, and
+/// most others two. More are needed only for a lock with waiters, a job with named periods, or a
+/// group that has both expired shares and shares of several permits.
 #[derive(Debug)]
 pub struct Glance {
     key: LockKey,
@@ -228,7 +228,8 @@ impl Glance {
             Question::Type => send(&[b"TYPE", lock]),
             Question::HasQueueOrRecord => send(&[b"EXISTS", &queue(), record().as_bytes()]),
             Question::Waiters => {
-                // One of the entries may be the turn of other libraries.
+                // Read one extra entry, since one may be the placeholder for other libraries and
+                // not a waiter.
                 let most = Inspection::MAX_WAITERS + 1;
                 first_members(&queue(), [b"-inf", &below(TOMBSTONES)], most, send);
             }
@@ -271,7 +272,8 @@ impl Glance {
         for question in std::mem::take(&mut self.open) {
             let read = match replies.next() {
                 Some(Ok(answer)) => self.take(question, answer).ok_or(GlanceError::Malformed),
-                // A waiter counts as alive unless the server says otherwise.
+                // If the server refuses to count a channel's subscribers, assume that its waiters
+                // are alive.
                 Some(Err(_)) if question.is_about_channel() => Ok(()),
                 Some(Err(error_text)) if error_text.starts_with("WRONGTYPE") => {
                     self.take_other_type(&question);
@@ -435,7 +437,8 @@ impl Glance {
         let mut sighting = Sighting::of_rows(at, row, last_run)
             .with_scheduled(at, scheduled)
             .with_retirement(at, retirement);
-        // The row has only the first waiters and shares.
+        // The row has only the first waiters and shares, so take the totals from the counts that
+        // the server reported.
         let inspection = &mut sighting.inspection;
         let waiting = self.entries.saturating_sub(u64::from(self.has_turn_of_others) + dead);
         inspection.waiting = Some(waiting.max(inspection.waiters.len() as u64));

@@ -18,8 +18,8 @@ const MAX_SHARE_MS: u64 = 4_000_000_000_000_000;
 pub(super) const MAX_ENDED: usize = 64;
 
 impl Row {
-    /// Moves the expiry times of all shares by `by_ms`, for a store whose clock for TTLs has
-    /// restarted.
+    /// Moves the expiry times of all shares by `by_ms`. A store calls this when the clock that
+    /// measures its TTLs has restarted.
     pub fn shift_shares(&mut self, by_ms: i64) {
         let shift = |(score, member): (u64, Vec<u8>)| match score {
             ENDS.. => (score.saturating_add_signed(by_ms).max(ENDS), member),
@@ -153,7 +153,8 @@ impl Row {
         group.range((from, Vec::new())..(to, Vec::new()))
     }
 
-    /// Changes the members. An empty sorted set is deleted, and a new one has no TTL yet.
+    /// Applies `change` to the set of shares. As on a server, an emptied sorted set is deleted, and
+    /// a new one has no TTL yet.
     fn change_group<T>(&mut self, change: impl FnOnce(&mut Members) -> T) {
         let (mut group, ends_ms) = match self.shares.take() {
             Some(Stored { value: StoredValue::Sorted(group), ends_ms }) => (group, ends_ms),

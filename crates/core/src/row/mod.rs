@@ -109,7 +109,8 @@ impl Row {
     }
 
     /// Like [`Row::apply`], but examines at most `most` entries of the queue. With a small limit, a
-    /// model of a few waiters can reach [`Reply::More`] and [`Next::More`](crate::Next::More).
+    /// model checker needs only a few waiters to reach [`Reply::More`] and
+    /// [`Next::More`](crate::Next::More).
     pub fn apply_within(
         &mut self,
         most: usize,
@@ -139,12 +140,13 @@ impl Row {
             }
             Op::Clock => Reply::Clock { wall_us: at.wall_us },
             Op::ReadRecord(_) => self.read_record(at),
-            // The records have rows of their own.
+            // Only check that the token holds the lock. The caller writes the records, which have
+            // rows of their own.
             Op::WriteRecord(WriteRecord { token, .. }) => {
                 Reply::Recorded(self.may_record(at, token))
             }
             Op::TouchReceipt(_) => Reply::Touched { has_receipt: false },
-            // The marker belongs to the node, not to a row.
+            // A row has no marker, so run the inner op and always report it as eligible.
             Op::Checked { op, .. } => {
                 let (reply, notifications) = self.apply_within(most, at, present, op);
                 let reply = Box::new(reply);
@@ -241,7 +243,8 @@ impl Row {
     /// that of the lock.
     pub fn poll(&mut self, at: NodeTime, poll: &Poll) -> PollAnswer {
         self.expire(at);
-        // A value of another type is no lock. The waiter's own acquisition will report it.
+        // If the key holds a type other than a string, tell the waiter to acquire: that request
+        // will report the problem.
         let other = self.lock.as_ref().filter(|stored| is_string(stored));
         let other = other.filter(|stored| !holds(stored, &poll.token));
         let Some(held) = other.map(|stored| held(stored, at)) else { return PollAnswer::Go };
@@ -317,8 +320,8 @@ impl Row {
         }
         let left = held.ttl_left.get().unwrap_or_default();
         self.keep_queue(at, u64::try_from(left.as_millis()).unwrap_or(u64::MAX));
-        // The script subtracts the entry of other libraries from the position only if no tenure
-        // client holds the lock.
+        // Match the script: it leaves the placeholder for other libraries out of the position only
+        // if no tenure client holds the lock.
         let position = if is_foreign || self.lock.is_none() {
             self.waiters_before(token, &waiter_info.entry)
         } else {
@@ -329,8 +332,8 @@ impl Row {
         Reply::Queued { held, ticket, position, last_fencing_token, spread: self.spread(at) }
     }
 
-    /// Answers a token that already holds the lock: it confirms a grant, repeats a request, or
-    /// resumes.
+    /// Answers a request from the token that already holds the lock, and raises the lock's TTL.
+    /// Such a request confirms a hand-over, repeats an attempt, or resumes a lease.
     fn keep(
         &mut self,
         at: NodeTime,
@@ -381,9 +384,9 @@ impl Row {
         }
     }
 
-    /// Returns the refusal of a late command, whose token was already released or cancelled; else
-    /// `None`. Tombstones are kept in the queue, so if the queue's key holds another type, any
-    /// command may be late, and this also returns a refusal.
+    /// Returns a refusal if the token has a tombstone, which means that this command arrived after
+    /// its release. Also refuses if the queue's key holds another type: tombstones are kept there,
+    /// so a late command could not be recognized.
     fn given_up(&self, token: &Token) -> Option<Reply> {
         if self.queue_is_foreign() {
             return Some(Reply::Faulty(FenceFault::Queue));
@@ -435,8 +438,8 @@ fn held(stored: &Stored, at: NodeTime) -> Held {
     Held { holder: holder(stored), ttl_left }
 }
 
-/// Returns the key's remaining TTL in milliseconds; 0 if there is no key or no expiry, since the
-/// key then needs a TTL.
+/// Returns the key's remaining TTL in milliseconds. A key that is missing or never expires gives 0,
+/// so that any new TTL counts as longer.
 fn left(stored: Option<&Stored>, at: NodeTime) -> u64 {
     stored.and_then(|stored| stored.ends_ms).map_or(0, |ends| ends.saturating_sub(at.ttl_ms))
 }

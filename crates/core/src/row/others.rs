@@ -14,9 +14,10 @@ use crate::{
 };
 
 impl Row {
-    /// Plans the next turn of other libraries, since one of their clients holds the lock. The turn
-    /// comes behind the next two waiters. If `again` is set, a waiter has lost the lock to them
-    /// once more: the turn is then delayed by as long as they have kept the lock, up to a second.
+    /// Schedules a turn of other libraries (a time in which the lock is left free for them), since
+    /// one of their clients holds the lock. The turn comes after the first two waiters. `again`
+    /// means that a waiter has found them holding the lock once more. A scheduled turn is then
+    /// postponed by as long as they have kept the lock, up to a second.
     pub(super) fn plan_turn_of_others(&mut self, at: NodeTime, again: bool) {
         let now = at.wall_us;
         let turn = self.score(OTHERS.as_bytes()).filter(|score| *score >= FIRST_TICKET);
@@ -36,8 +37,8 @@ impl Row {
         self.add(TOMBSTONES + now / 1_000, seen());
     }
 
-    /// Removes the planned turn of other libraries if no waiter is left, since they then need no
-    /// turn.
+    /// Removes the queue's placeholder for other libraries if no waiter is left, since the lock
+    /// will then become free anyway.
     pub(super) fn forget_others(&mut self) {
         let mut members = self.members().iter();
         let are_first = members.next().is_some_and(|(_, first)| first == OTHERS.as_bytes());
@@ -47,8 +48,9 @@ impl Row {
         }
     }
 
-    /// Plans a turn of other libraries after a hand-over, unless one is planned. The plan is
-    /// dropped when the queue empties, so only a lock that stays busy until the turn is left free.
+    /// After a hand-over, schedules a time at which the lock is left free for other libraries,
+    /// unless one is scheduled. It is cancelled when the queue empties, so it takes effect only if
+    /// the lock stays busy until then.
     pub(super) fn plan_first_turn(&mut self, at: NodeTime, others: OtherLibraries) {
         let rest_us = match others {
             OtherLibraries::Absent => return,
@@ -61,9 +63,9 @@ impl Row {
         }
     }
 
-    /// Plans the next turn of other libraries, after a turn in which no waiter saw them take the
-    /// lock. The more recently they were seen, the sooner it comes. After a minute they are
-    /// forgotten.
+    /// Schedules when the lock is next left free for other libraries, after no waiter saw them take
+    /// it this time. The more recently they were seen holding it, the sooner that is. A sighting
+    /// older than a minute is forgotten.
     fn plan_next_turn(&mut self, at: NodeTime, others: OtherLibraries) {
         let now_ms = at.wall_us / 1_000;
         let age_ms = self.score(&seen()).map(|seen| (TOMBSTONES + now_ms).saturating_sub(seen));
@@ -83,9 +85,9 @@ impl Row {
         self.add((at.wall_us + after_us).min(Ticket::LAST.get()), OTHERS.as_bytes().to_vec());
     }
 
-    /// Begins or continues the turn of other libraries, whose member was first in the queue.
-    /// `score` is the member's ticket, or the end of a turn that has begun. Returns how long the
-    /// lock stays free for them, in milliseconds, or `None` if it need not stay free.
+    /// Leaves the lock free for other libraries, whose placeholder was first in the queue. `score`
+    /// is the placeholder's ticket or, if the free period has already begun, its end. Returns how
+    /// long the lock stays free, in milliseconds, or `None` if it need not stay free.
     pub(super) fn turn_of_others(
         &mut self,
         at: NodeTime,
@@ -99,8 +101,8 @@ impl Row {
         }
         let now_ms = at.wall_us / 1_000;
         let ends = if score >= FIRST_TICKET {
-            // A lock that was found free has not kept other libraries out, so they need no turn
-            // unless a waiter has seen them.
+            // If the lock was already free, other libraries have had their chance. Then skip their
+            // turn, unless a waiter has seen one of them hold the lock.
             if self.score(&seen()).is_none() && self.lock.is_none() {
                 return None;
             }
@@ -121,7 +123,7 @@ impl Row {
     }
 }
 
-/// Returns the holder to report to a client that asks for the lock during the turn of other
+/// Returns the placeholder holder that a client is told about while the lock is left free for other
 /// libraries.
 pub(super) fn held_by_others(left_ms: u64) -> Held {
     let ttl_left = TtlLeft::Ends(std::time::Duration::from_millis(left_ms));

@@ -10,14 +10,14 @@ use crate::{
     queue::{DRAWS, OTHERS, OVERLOAD, TOMBSTONES, WASTED},
 };
 
-/// The last digit of the score of `OVERLOAD` while new waiters draw head starts. Earlier releases
-/// write a higher digit while they suspend the draws.
+/// The last digit of the score of `OVERLOAD` while new waiters get random head starts. Older
+/// versions of tenure write a higher digit while they suspend the head starts.
 const OVERLOADED: u64 = CROWD_TIMEOUTS as u64;
 
 const WASTED_IN_A_ROW: u64 = 3;
 
-/// How far the score of `DRAWS` lies in the future: longer than a ticket with a head start stays in
-/// the queue.
+/// How far in the future the score of `DRAWS` is set. That member is removed like an old tombstone,
+/// and must outlive every ticket with a head start.
 const DRAWS_MS: u64 = 160_000;
 
 impl Row {
@@ -26,9 +26,9 @@ impl Row {
         self.spread_ms(at).map(Duration::from_millis)
     }
 
-    /// Whether new waiters draw head starts, or did so a moment ago. Head starts prevent the wasted
-    /// grants that signal an overload, so a lasting overload alternates between head starts and the
-    /// arrival order.
+    /// Whether new waiters get random head starts, or did within the last `MAX_SPREAD`. The recent
+    /// past is included because head starts prevent the wasted grants that signal an overload. So a
+    /// lasting overload switches head starts on and off.
     pub(super) fn is_overloaded(&self, at: NodeTime) -> bool {
         let mark = self.time_of(OVERLOAD);
         let ends = mark - mark % 10;
@@ -45,7 +45,8 @@ impl Row {
     ) -> u64 {
         let spread_ms = self.spread_ms(at).filter(|_| !is_patient(token.as_bytes()));
         let placed = backdate_us.map(|backdate_us| at.wall_us.saturating_sub(backdate_us));
-        // Skip the entry of other libraries, whose next turn may be planned seconds ahead.
+        // Find the last waiter. Skip the placeholder for other libraries, whose score may be
+        // seconds in the future.
         let last = self.entries().rfind(|(_, member)| member != OTHERS.as_bytes()).cloned();
         let drawn = match (spread_ms, placed) {
             (None, Some(placed)) => return placed,
@@ -55,8 +56,9 @@ impl Row {
                 wall_ms(at).saturating_sub(head_start_ms(spread_ms, token)) * 1_000
             }
         };
-        // Earlier releases always join at the end, where nobody is served under overload. So move
-        // the last waiter up behind the caller, unless it has a head start or can wait long.
+        // Older versions of tenure always join at the end of the queue, which is never served under
+        // overload. So move the last waiter up to just behind the caller, unless it can wait long
+        // or has a head start (its ticket is then a multiple of 1000).
         if let Some((score, member)) = last
             && !score.is_multiple_of(1_000)
             && score > drawn + 1_000
@@ -67,14 +69,15 @@ impl Row {
         drawn
     }
 
-    /// Whether the queue may have tickets with a head start. A ticket of whole milliseconds then
-    /// counts as having one.
+    /// Whether the queue may have tickets with a head start. If so, each ticket that is a multiple
+    /// of 1000 µs is assumed to have one.
     pub(super) fn has_draws(&self) -> bool {
         self.score(DRAWS.as_bytes()).is_some()
     }
 
-    /// Handles a client's report of timeouts. The report begins or prolongs an overload if many
-    /// callers have timed out, or if the time of `WASTED_IN_A_ROW` consecutive holders has run out.
+    /// Handles a client's report of timeouts. It begins or prolongs an overload if many callers
+    /// have timed out, or if `WASTED_IN_A_ROW` holders in a row ran out of time before their
+    /// release.
     pub(super) fn count_timeouts(&mut self, at: NodeTime, timeouts: Timeouts, is_holder: bool) {
         let begins = match timeouts.count {
             0 => false,
@@ -103,7 +106,8 @@ impl Row {
         }
     }
 
-    /// Counts a wasted grant, and returns how many there were since the last finished hold.
+    /// Records a wasted grant, whose caller ran out of time before the release. Returns how many
+    /// there were in a row, up to `WASTED_IN_A_ROW`.
     fn count_wasted(&mut self, at: NodeTime) -> u64 {
         let count = (self.time_of(WASTED) % 10 + 1).min(WASTED_IN_A_ROW);
         self.add(mark_of(wall_ms(at), count), WASTED.into());
@@ -113,7 +117,8 @@ impl Row {
     fn spread_ms(&self, at: NodeTime) -> Option<u64> {
         let mark = self.time_of(OVERLOAD);
         let left_ms = mark.saturating_sub(OVERLOADED + wall_ms(at));
-        // More than `MAX_SPREAD` remains only if the clock has stepped back.
+        // More than `MAX_SPREAD` remains only if the clock has stepped back, so ignore such an
+        // overload.
         (mark % 10 == OVERLOADED && (1..=millis(MAX_SPREAD)).contains(&left_ms)).then_some(left_ms)
     }
 

@@ -1,5 +1,6 @@
-//! A liveness check of the first waiter, for when it cannot enter the group but a share behind it
-//! could. The check is called a *question*. `lib/question.lua` explains the rule.
+//! Checks that the first waiter's process still runs, if that waiter cannot enter the group and
+//! blocks a share that could. This liveness check is called a *question*. `lib/question.lua`
+//! explains the rule.
 
 use super::{
     NodeTime, Row,
@@ -16,16 +17,16 @@ pub(super) struct Question {
 }
 
 impl Outbox<'_> {
-    /// Tells a waiter to repeat its request after `after_ms`, without blaming any client as
-    /// suspect.
+    /// Tells a waiter to repeat its request after `after_ms`. The message names no channel as
+    /// possibly frozen.
     pub(super) fn remind(&mut self, token: &str, to: Channel, after_ms: u64) {
         self.notify_watch(token, to, &Channel::no_suspect(), after_ms);
     }
 }
 
 impl Row {
-    /// Removes the waiters of the first waiter's connection, except `me`, if the first waiter has
-    /// not answered its liveness check in time. Returns whether the answer was overdue.
+    /// If the first waiter has not answered its liveness check in time, removes all waiters of its
+    /// connection except the caller `me`. Returns whether the answer was overdue.
     pub(super) fn skip_if_silent(
         &mut self,
         at: NodeTime,
@@ -56,7 +57,8 @@ impl Row {
         let score = self.score(entry)?;
         let time_at = |score| self.time_to_answer(at, &question_mark(entry, score), grant_ttl);
         let allowed_ms = provisional_ms(grant_ttl);
-        // More than `allowed_ms` remains only if the clock has stepped back.
+        // Keep a check that is still pending. If more than `allowed_ms` remains, the clock has
+        // stepped back, so start a new one.
         if let Some(left_ms) = time_at(score).or_else(|| time_at(score + 1))
             && (1..=allowed_ms).contains(&left_ms)
         {
@@ -67,8 +69,9 @@ impl Row {
         let mut placed = raised;
         let neighbours = self.members().range((score, Vec::new())..(raised + 1, Vec::new()));
         if neighbours.count() > 1 || raised >= TOMBSTONES {
-            // With a higher score, the waiter might tie with the next one and fall behind it. So
-            // lower its score instead; this check then counts as answered.
+            // A check normally raises the waiter's score by one, but here that could put it behind
+            // the next waiter. So lower the score instead. The mark then does not match the score,
+            // so this check cannot remove the waiter.
             placed = score.saturating_sub(1);
             raised = placed + 1;
         }
@@ -87,6 +90,5 @@ impl Row {
     }
 }
 
-/// The delay in a message that tells a waiter to repeat its request at once: the shortest that a
-/// message names.
+/// The delay that tells a waiter to repeat its request at once. No message carries a shorter one.
 const AT_ONCE_MS: u64 = 1;

@@ -68,8 +68,8 @@ impl Outbox<'_> {
         received
     }
 
-    /// Makes a waiter a successor watch: tells it to poll after `grant_ttl_ms`, when the grant to
-    /// the channel `granted` ends. Returns whether the message was sent.
+    /// Tells a waiter to poll after `grant_ttl_ms`, when the grant to the channel `granted` ends.
+    /// Such a waiter is called a successor watch. Returns whether the message was sent.
     pub(super) fn notify_watch(
         &mut self,
         token: &str,
@@ -82,8 +82,8 @@ impl Outbox<'_> {
         self.notify(Notification::SuccessorWatch { to, token, grant_ttl_ms, granted })
     }
 
-    /// Notifies the waiters of a lock of several nodes if the lock was released and no waiter got
-    /// it.
+    /// If the lock was released and not handed over, publishes that on the lock's channel, where
+    /// the waiters of a quorum listen.
     pub(super) fn notify_all(&mut self, key: &LockKey, reply: &Reply) {
         if let Reply::Released(Released { release: Release::Released(_), next }) = reply
             && *next != Next::Waiter
@@ -93,7 +93,8 @@ impl Outbox<'_> {
     }
 }
 
-/// The parts of an entry's member. Entries that no client of ours wrote do not parse.
+/// The parts of a waiter's member in the queue's sorted set. `parse` returns `None` for a member of
+/// any other form, such as one that another program wrote.
 pub(super) struct Parsed<'a> {
     pub(super) token: &'a str,
     pub(super) channel: Channel,
@@ -151,10 +152,11 @@ impl Row {
         let moved = moved.and_then(|previous| self.remove(&previous));
         let known = [old, moved, waiter_info.ticket.map(Ticket::get)].into_iter().flatten().min();
         let score = known.unwrap_or_else(|| self.new_ticket(at, token, waiter_info.backdate_us()));
-        // Another program may have written any score, and an entry must not look like a tombstone.
+        // Cap the score: another program may have written one so high that the entry would look
+        // like a tombstone.
         let ticket = Ticket::new(score).unwrap_or(Ticket::LAST);
-        // This request answers a pending liveness check, so its mark is removed. That holds even
-        // for a waiter that has missed a reply and does not know its ticket.
+        // A repeated request shows that the waiter still runs, so remove the mark of any pending
+        // liveness check. Do so even if the waiter sent no ticket because it missed a reply.
         let mark = question_mark(&member, ticket.get());
         self.add(ticket.get(), member);
         if old.is_some() || waiter_info.ticket.is_some() {
@@ -194,7 +196,8 @@ impl Row {
     }
 
     /// Writes a tombstone, after which nothing is granted to this token and it cannot join the
-    /// queue. If the token held the lock until now, a second mark records that.
+    /// queue. If the token `held` the lock, a second queue member records that, so that a repeated
+    /// release can report it.
     fn leave_tombstone(&mut self, at: NodeTime, token: &Token, held: bool) {
         if self.queue_is_foreign() {
             return;
@@ -234,8 +237,9 @@ impl Row {
             self.record_finished_hold();
         }
         if timeouts.is_some_and(|timeouts| timeouts.count >= CROWD_TIMEOUTS) {
-            // The reporting client has many callers, and the next is about to join, so the overload
-            // stays. Recording it may have created the queue's key anew, without a TTL.
+            // Keep the overload even if nobody waits, since the reporting client has many callers
+            // and the next is about to join. Recording the overload may have created the queue's
+            // key, so give that key a TTL if it has none.
             let has_no_ttl = self.queue.as_ref().is_some_and(|queue| queue.ends_ms.is_none());
             if has_no_ttl && !self.queue_is_foreign() {
                 self.keep_queue(at, 0);
@@ -263,8 +267,8 @@ impl Row {
                 return Served::Nobody;
             };
             if score >= TOMBSTONES {
-                // Only tombstones are left. A recent one is put back, and the key's TTL is set
-                // again.
+                // Only tombstones are left, so nobody waits. Drop an old one. Put a recent one back
+                // and restore the queue's TTL, which is lost if the pop emptied the queue.
                 if score - TOMBSTONES + TOMBSTONE_MS > at.wall_us / 1_000 {
                     self.add(score, member);
                     self.keep_queue(at, 0);
@@ -307,9 +311,9 @@ impl Row {
         Served::More
     }
 
-    /// Removes the waiters of a suspect connection, wherever they stand in the queue. A connection
-    /// is suspect if it has let a grant expire or has not answered a liveness check. Each waiter is
-    /// told to ask again: if the process runs, their tickets bring them back.
+    /// Removes all waiters of the channel `suspect`, whose process seems frozen: it has let a grant
+    /// expire or missed a liveness check. Each is told to ask again, so if the process does run,
+    /// they rejoin at their old positions with their tickets.
     pub(super) fn remove_suspect(
         &mut self,
         suspect: Option<&Channel>,
@@ -330,9 +334,9 @@ impl Row {
         }
     }
 
-    /// Appoints the successor watches of a hand-over: waiters that poll when the grant ends, in
-    /// case the new holder is stopped. A caller that waits is one of them, since it is known to
-    /// run, while the next waiter may be stopped, too.
+    /// After a hand-over, tells a waiter of another connection to poll when the grant ends, in case
+    /// the new holder is frozen. That waiter may be frozen too. So a waiting caller, which is known
+    /// to run, is also told, unless the lock went to its own connection.
     pub(super) fn watch_hand_over(
         &mut self,
         me: Option<&Token>,
@@ -352,8 +356,8 @@ impl Row {
         }
     }
 
-    /// Tells the next live waiter to poll after `after_ms`, during which no waiter gets the lock.
-    /// Returns whether there is such a waiter.
+    /// Tells the next live waiter to poll after `after_ms`. This is for a period in which the lock
+    /// is handed to no waiter. Returns whether there is such a waiter.
     pub(super) fn name_successor_watch(
         &mut self,
         me: Option<&Token>,
@@ -365,9 +369,9 @@ impl Row {
     }
 
     /// Tells one waiter to poll when the grant to the channel `granted` ends, and returns its
-    /// token. It chooses the first live waiter with another channel among the first `most` entries,
-    /// or else the last waiter, if that has another channel. If the chosen waiter is the caller
-    /// itself, it is notified too, so that it learns which channel to suspect.
+    /// token. Waiters of that channel are skipped. It chooses the first live waiter among the first
+    /// `most` entries, or else the last waiter. Even the caller gets the message if it is chosen,
+    /// since it must learn which channel may be frozen.
     pub(super) fn find_successor_watch(
         &mut self,
         most: usize,
@@ -427,8 +431,8 @@ impl Row {
         self.members().range(..(TOMBSTONES, Vec::new()))
     }
 
-    /// Removes the waiters whose channel has no subscriber. Only for a copy of a row, or for a
-    /// node where a channel ends with its client, so that none of them can return.
+    /// Removes the waiters whose channel has no subscriber. Use it only on a copy of a row, or on a
+    /// node where a lost subscriber means that the client has ended and cannot return.
     pub fn forget_absent(&mut self, present: &dyn Fn(&Channel) -> bool) {
         let is_there = |member: &[u8]| parse(member).is_none_or(|entry| present(&entry.channel));
         if !self.queue_is_foreign() && self.queue.is_some() {
@@ -457,7 +461,8 @@ impl Row {
         }
     }
 
-    /// Changes the members. An empty sorted set is deleted, and a new one has no TTL yet.
+    /// Applies `change` to the queue's members. As on a server, an emptied sorted set is deleted,
+    /// and a new one has no TTL yet.
     fn change_members<T>(&mut self, change: impl FnOnce(&mut Members) -> T) -> T {
         let empty = || Stored { value: StoredValue::Sorted(Members::new()), ends_ms: None };
         let mut stored = self.queue.take().unwrap_or_else(empty);
@@ -499,7 +504,7 @@ pub(super) fn tombstone(token: &str) -> Vec<u8> {
 }
 
 /// Returns the queue member that records a liveness check of the waiter with this entry. The check
-/// counts as unanswered while the waiter has this score.
+/// is unanswered as long as the waiter's score equals `score`.
 pub(super) fn question_mark(entry: &[u8], score: u64) -> Vec<u8> {
     [b"!", entry, b" ", score.to_string().as_bytes()].concat()
 }

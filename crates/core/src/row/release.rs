@@ -17,7 +17,8 @@ const OWN_POLL_MS: u64 = 1_000;
 const FOREIGN_POLL_MS: u64 = 100;
 
 impl Row {
-    /// Releases a token that holds the whole lock, or that waits.
+    /// Handles the release of a token: gives up the exclusive lock if the token holds it, and
+    /// removes the token's entries from the queue.
     pub(super) fn release_token(
         &mut self,
         at: NodeTime,
@@ -45,10 +46,10 @@ impl Row {
         reply
     }
 
-    /// Tells the next waiter to poll, after the first waiter has left. The queue relies on the
-    /// first waiter's polls to notice the end of a minimum hold, or of another library's hold or
-    /// turn. The next waiter polls when such a poll would have been due, and not at once, so
-    /// waiters that leave one after the other cause no requests.
+    /// After the first waiter has left, tells the next one to take over its polling. No message
+    /// announces the end of a minimum hold, of another library's hold, or of a period left free for
+    /// other libraries. The poll is delayed by the usual interval, so that waiters which leave in
+    /// quick succession cause no requests.
     fn remind_next_waiter(&mut self, at: NodeTime, outbox: &mut Outbox<'_>) {
         let is_ours = self.lock.as_ref().is_some_and(|stored| !is_of_others(stored));
         let mut after_ms = if is_ours { OWN_POLL_MS } else { FOREIGN_POLL_MS };
@@ -78,8 +79,8 @@ impl Row {
         }
     }
 
-    /// Releases the lock and hands it to the next waiter: if `token` holds the lock, or from any
-    /// holder if `token` is `None`. `own` is the channel over which the token has waited.
+    /// Releases the lock if `token` holds it, and hands it to the next waiter. If `token` is
+    /// `None`, any holder loses the lock. `own` is the channel over which the token has waited.
     pub(super) fn release(
         &mut self,
         at: NodeTime,
@@ -107,9 +108,9 @@ impl Row {
         Reply::Released(Released { release, next })
     }
 
-    /// Replaces the holder's token by the cool-down's placeholder, which keeps the lock for a
-    /// while. Returns `None` if the key holds neither the token nor the placeholder of an earlier
-    /// call.
+    /// Keeps the lock for the rest of its minimum hold, by replacing the holder's token with a
+    /// placeholder. Returns `None` if the key holds neither the token nor the placeholder of an
+    /// earlier call.
     fn cool_down(
         &mut self,
         at: NodeTime,

@@ -13,8 +13,8 @@ use crate::{
     RenewalAnswer, Reply, Share, Token, Ttl, TtlLeft, WaiterInfo, share::SHARED,
 };
 
-/// The most waiters that one op examines for admission. Each admitted waiter continues the
-/// admission when it confirms its share.
+/// The most waiters that one op examines for admission to the group. Each admitted waiter sends a
+/// request to confirm its share, and that op examines the next ones.
 const MAX_EXAMINED: usize = 8;
 
 /// The most queue entries that one op searches for a share that would fit, but is held up by the
@@ -77,7 +77,8 @@ impl Row {
             return Reply::Faulty(fault);
         }
 
-        // Without a queue, a caller that fits need not join one.
+        // Join an existing queue first, so that waiters are served in order. Without a queue, the
+        // caller joins only later, if it gets no share.
         let early = if self.queue.is_some() { waiter_info } else { None };
         let ticket = early.map(|waiter_info| self.join(at, token, waiter_info));
         let mut turn = None;
@@ -186,7 +187,8 @@ impl Row {
         outbox: &mut Outbox<'_>,
     ) -> Option<Reply> {
         let Leaver { token, entries, .. } = leaver;
-        // The token's owner still holds the exclusive lock if its downgrade has not arrived.
+        // A writer that downgrades adds a share's suffix to its token. If the downgrade has not
+        // arrived, the key still holds the token without that suffix.
         let is_writer = self.has_value(Share::split(token.as_str()).0);
         if !is_writer && !self.is_shared() {
             return None;
@@ -222,8 +224,8 @@ impl Row {
         Some(Reply::Released(Released { release, next }))
     }
 
-    /// Whether the token already has its share, or has the whole lock: as a waiter that an
-    /// exclusive release has served, or as a writer that becomes a reader.
+    /// Whether the token may have its share without queueing. It may if it already has the share,
+    /// if a hand-over gave it the whole lock, or if it belongs to the writer that is downgrading.
     fn is_entitled(&self, at: NodeTime, token: &Token) -> bool {
         if self.is_shared() {
             return self.has_share(at, token.as_str());
@@ -247,7 +249,8 @@ impl Row {
         let mut ttl_ms = ttl.as_millis();
         if !self.is_shared() {
             ttl_ms = ttl_ms.max(left(self.lock.as_ref(), at));
-            // The shares of an earlier group, which was released by force, must not come back.
+            // A new group begins. Delete any shares left by an earlier group that was released by
+            // force, or they would become valid again.
             self.shares = None;
             self.lock = Some(Stored { value: StoredValue::Bytes(SHARED.into()), ends_ms: None });
         }
@@ -257,8 +260,8 @@ impl Row {
         let admitted = self.admit(at, caller, outbox);
         let lock_ms = self.cover(at).unwrap_or_default();
         self.set_fencing_token(at, lock_ms, outbox.policy.retention, fencing_token);
-        // Have the caller repeat its request, since nobody else would reach the live waiters behind
-        // many dead ones.
+        // If `admit` reached one of its limits before it admitted anybody, have the caller repeat
+        // its request. No other request would reach the live waiters behind many dead ones.
         if admitted == (Stop::More, false) {
             return Reply::More;
         }
@@ -266,13 +269,13 @@ impl Row {
         Reply::Shared { fencing_token, slots: slots.unwrap_or_default() }
     }
 
-    /// Removes shares that have ended. Then gives waiters provisional shares in their order, while
-    /// they fit, and removes those that are dead or have missed a liveness check. Returns why it
-    /// stopped, and whether a waiter got a share.
+    /// Removes expired shares. Then admits waiters in order while they fit: each gets a short-lived
+    /// share, which it must confirm. Waiters that are dead or have missed a liveness check are
+    /// removed. Returns why it stopped, and whether a waiter got a share.
     fn admit(&mut self, at: NodeTime, caller: Caller<'_>, outbox: &mut Outbox<'_>) -> (Stop, bool) {
         let ended = self.remove_ended(at);
-        // A share that expired without a release may be the provisional grant of the suspect
-        // connection, whose client is then probably stopped.
+        // If a share has expired without a release, it may be the unconfirmed grant to the channel
+        // that the caller suspects of being frozen. So remove that channel's waiters.
         if ended > 0 && caller.me.is_some() {
             self.remove_suspect(caller.suspect, caller.me, outbox);
         }
@@ -284,8 +287,8 @@ impl Row {
         // A first waiter that does not fit, while there is room for others.
         let mut head = None;
         for _ in 0..MAX_EXAMINED.min(outbox.most) {
-            // While the group is full, dead waiters stay in the queue until their turn comes, as
-            // they do behind an exclusive holder.
+            // If the group is full, stop without removing dead waiters. As behind an exclusive
+            // holder, they are removed only when they could be served.
             if self.is_full() {
                 stop = Stop::Blocked;
                 break;
@@ -295,7 +298,8 @@ impl Row {
                 break;
             };
             let is_me = |token| caller.me.is_some_and(|me| me.as_str() == token);
-            // An old entry of a token that has its share must not give it other slots.
+            // Drop the entry if its waiter is dead or already has a share. Admitting a leftover
+            // entry would give that share other slots.
             let waiter = parse(&entry).filter(|Parsed { token, channel, .. }| {
                 (is_me(*token) || (outbox.present)(channel)) && !self.has_share(at, token)
             });
@@ -326,18 +330,18 @@ impl Row {
         if let Some((channel, grant_ttl)) = &granted {
             self.watch_hand_over(caller.me, caller.own, channel, grant_ttl.as_millis(), outbox);
         }
-        // The liveness check comes last, since a waiter obeys its latest message, and the first
-        // waiter must answer at once.
+        // Send the liveness check last. A waiter obeys only its latest message, so a later one
+        // could make the first waiter miss the check.
         if let Some(head) = head {
             self.watch_head(at, &head, caller, outbox);
         }
         (stop, granted.is_some())
     }
 
-    /// Checks that the first waiter is still running, if it holds up a share of another connection
-    /// that would fit. That share's waiter is told when to ask again. So is the caller, since that
-    /// waiter may be stopped too; but only if the caller has just arrived or started the check, so
-    /// that not all waiters come back each time.
+    /// Starts a liveness check of the first waiter, if it blocks a share of another connection that
+    /// would fit. The blocked waiter is told to ask again when the answer is due. It may be frozen
+    /// too, so a blocked caller is told as well. That happens only if the caller is new or started
+    /// the check, so that not all waiters return for every check.
     fn watch_head(
         &mut self,
         at: NodeTime,

@@ -40,7 +40,8 @@ if not proves_rights and redis.call('EXISTS', KEYS[LOCK], KEYS[QUEUE]) == 0 then
   end
 end
 
--- The usual case at a busy lock: a caller that waits asks for the first time.
+-- The usual case at a busy lock: the first request of a caller that will wait. Try the fast path
+-- into the queue.
 require 'lib/held_lock'
 local waits = ARGV[5] and ARGV[5] ~= ''
 local lead = ARGV[8] and string.match(ARGV[8], '^%-(%d+)$')
@@ -50,9 +51,9 @@ if waits and is_plain and string.find(ttl, '^[1-9]%d*$') then
   if queued then return queued end
 end
 
--- Handles all other cases. Lua creates functions each time that it reaches them, and clears a slot
--- for each local name. So the libraries are included in here, where the usual cases pay nothing for
--- them.
+-- Handles all other cases. Lua creates each function anew whenever its definition runs, and clears
+-- a stack slot for each local name. So the libraries are included inside this function, where they
+-- cost the fast paths nothing.
 local function in_general()
   require 'lib/arguments'
   require 'lib/rights'

@@ -1,4 +1,4 @@
--- Does what acquire.lua does, for the first attempts of several callers, in their order.
+-- Does what acquire.lua does, for the first attempts of several callers, in the order given.
 --
 -- KEYS    all locks, all queues, all fence keys
 -- ARGV    1 request number, 2 number of callers, 3 TTL (ms), 4 TTL of the fence keys (ms), 5 what
@@ -25,7 +25,8 @@ local replies = {request, clock}
 local function are_usual()
   if ARGV[7] == '1' or redis.call('EXISTS', unpack(KEYS, 1, 2 * count)) > 0 then return false end
   local last_numbers = get_all(FENCES + 1, FENCES + count)
-  -- Locks of one earlier batch have the same last fencing token, so one check serves them all.
+  -- Remember which last fencing tokens have passed is_usual. Locks granted by one earlier batch
+  -- have the same one, so a single check serves them all.
   local usual_after = {}
   local strings = count
   for i = 1, count do
@@ -37,8 +38,8 @@ local function are_usual()
     end
     if not last then strings = strings - 1 end
   end
-  -- MGET returns nil for a key of another type as for a missing key, so EXISTS must rule out other
-  -- types.
+  -- MGET returns nil both for a missing key and for a key of another type. So if any was nil, use
+  -- EXISTS to check that only the strings exist.
   return strings == count
     or strings == redis.call('EXISTS', unpack(KEYS, FENCES + 1, FENCES + count))
 end
@@ -46,7 +47,7 @@ end
 local taken = 0
 if are_usual() then
   for i = 1, count do
-    -- The fence key comes first, so that a refusal leaves no lock behind.
+    -- Write the fence key first, so that no lock is left behind if the server refuses that write.
     redis.call('SET', KEYS[FENCES + i], ARGV[PROPOSALS + i] or clock, 'PX', fence_ttl)
     if not redis.call('SET', KEYS[i], ARGV[TOKENS + i], 'NX', 'PX', ttl) then break end
     taken = i

@@ -37,7 +37,7 @@ pub(super) fn keys(op: &Op, add: WordSink<'_>) {
         Op::TouchReceipt(TouchReceipt { key, id, .. }) => {
             add(&[Bytes(&wire::receipt_key(key, *id))]);
         }
-        // Some proxies accept no script without a key.
+        // Pass a key that the script does not need, since some proxies refuse scripts without one.
         Op::Clock => add(&[Bytes(MARKER_KEY)]),
         Op::Renew(leases) => {
             for RenewRequest { key, retention, .. } in leases {
@@ -179,7 +179,7 @@ pub(super) fn of_check(check: &MarkerCheck) -> [CallWord<'_>; 5] {
 }
 
 /// Returns the TTL of the fence key: the lock's TTL plus the retention. The client computes the
-/// sum, which would take a script as long as a command.
+/// sum, since in Lua that would cost about as much as a Redis command.
 pub(super) const fn fence_ttl(ttl: Ttl, retention: Retention) -> CallWord<'static> {
     Number(ttl.as_millis() + retention.as_millis())
 }

@@ -1,7 +1,7 @@
 //! Acquisitions of many callers in one script, and their releases in another.
 //!
-//! Most of what a lock costs a server is the call of a script. A batch does what its ops would do
-//! one after the other, and each op gets its own reply.
+//! Starting a script is most of what a lock costs a server, so a batch shares one call. It does
+//! what its ops would do one after the other, and each op gets its own reply.
 
 use super::{
     Answer, Misread, Script,
@@ -62,7 +62,8 @@ impl<'a> Batch<'a> {
         matches!((split(first), split(other)), (Some((one, _)), Some((other, _))) if one == other)
     }
 
-    /// The batch of these ops; `None` unless there are any, and each can join the first.
+    /// Creates a batch of these ops. `None` if there are none, or if they cannot all be in one
+    /// batch.
     #[must_use]
     pub fn new(ops: impl IntoIterator<Item = &'a Op>) -> Option<Self> {
         let mut ops = ops.into_iter();

@@ -28,6 +28,6 @@ if not fault and is_far_ahead(number, last) then fault = 'ahead' end
 if fault then return not_primary(QUEUE) or {request, clock, 'fault', fault} end
 if last and last > tonumber(number) then number = digits(last) end
 local fence_ttl = math.max(redis.call('PTTL', KEYS[FENCE]), number_ttl(number, ttl, retention))
--- This write also happens if it changes nothing, so that a replica refuses it.
+-- Write even if nothing changes, so that the script fails on a replica.
 redis.call('SET', KEYS[FENCE], number, 'PX', digits(fence_ttl))
 return {request, clock, 'ours', number}

@@ -1,5 +1,5 @@
--- Runs a holder's read or commit, if this server has that holder's grant. A client may send it
--- twice.
+-- Runs a holder's read or commit, if this server has that holder's grant. It is safe for a client
+-- to send the same call twice.
 --
 -- KEYS    the key of each command; each lock and its fence key; for a commit, its receipt.
 --         The data comes first, so that a sharding proxy chooses the server that has the data.
@@ -21,8 +21,8 @@ local command_count = #KEYS - 2 * locks - (receipt and 1 or 0)
 local MAX_ARGUMENTS = 7000 -- `unpack` fails at 8000 values
 
 -- The commands that may be guarded, each with the number of its arguments after the key; -N means
--- at least N - 1. Each has one key, so none can touch a key outside KEYS. A script that does so can
--- break a cluster node for all later scripts (Valkey 9.1.0).
+-- at least N - 1. All take exactly one key, so none can touch a key outside KEYS. Touching such a
+-- key can break a cluster node for all later scripts (Valkey 9.1.0).
 local allowed
 if receipt then
   allowed = {
@@ -66,7 +66,8 @@ end
 -- permission in advance.
 local function is_permitted(...)
   if not redis.acl_check_cmd then return true end
-  -- Raises an error if the server does not have the command, as after rename-command.
+  -- Use pcall, since the check raises an error for a command that the server lacks, as after
+  -- rename-command.
   local exists, permitted = pcall(redis.acl_check_cmd, ...)
   return exists and permitted
 end
@@ -111,7 +112,7 @@ for i = 1, command_count do
 end
 
 for i = 1, locks do
-  -- A value of another type is no grant either.
+  -- Use pcall, so that a key of another type leads to NOTHELD and not to a script error.
   local token = redis.pcall('GET', KEYS[command_count + 2 * i - 1])
   local fence = redis.pcall('GET', KEYS[command_count + 2 * i])
   if not token and not fence then
@@ -138,7 +139,8 @@ if not receipt then
   end
   if command_count > 1 then return replies end
   local reply = replies[1]
-  -- Kvrocks sends a script's nil as in RESP2, for which a client in RESP3 may wait forever.
+  -- Replace each nil with the client's placeholder, if it sent one. Kvrocks encodes a script's nil
+  -- in RESP2, which can leave a RESP3 client waiting forever.
   local for_nil = ARGV[at]
   if not for_nil then return reply end
   if type(reply) == 'table' then

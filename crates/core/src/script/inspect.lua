@@ -17,10 +17,12 @@ require 'lib/shares'
 
 local request, most = ARGV[1], ARGV[2]
 
--- Returns which kind of server this is, found by a write that changes nothing, and the refusal of
--- that write. Even a primary refuses it for lack of memory, replicas or disk, or for a foreign
--- value. Redis 6 puts the script's line first: '@user_script: 7: -READONLY …'. For a missing
--- permission it gives no error code, but 'The user …', which is read as the word 'T'.
+-- Finds out whether this is a primary, by trying a write that changes nothing. Returns 'primary',
+-- or else 'replica' or 'unverified' with the error. Other errors, about memory, replicas, disk or
+-- the key's type, still mean a primary.
+--
+-- Redis 6 puts the script's line first: '@user_script: 7: -READONLY …'. For a missing permission it
+-- gives no error code, but 'The user …', which the pattern reads as the code 'T'.
 local function source()
   local refusal = redis.pcall('ZREMRANGEBYRANK', KEYS[QUEUE], 1, 0)
   if type(refusal) ~= 'table' then return 'primary' end
@@ -39,9 +41,10 @@ local function permits_between(min, max)
   return sum
 end
 
--- Returns the number of shares that have not ended, and their permits. Ended shares keep their
--- slots until a script removes them. Only if some share has several permits must the live or the
--- ended shares be read, whichever are fewer.
+-- Returns the number of live shares, and the sum of their permits. Expired shares keep their slots
+-- until a script removes them, so the count of slots may be too high. If every share has one
+-- permit, counting shares is enough. Otherwise read the live or the expired shares, whichever are
+-- fewer.
 local function count_shares()
   local now = digits(end_score(0))
   local live = redis.call('ZCOUNT', KEYS[SHARES], now, '+inf')
@@ -64,8 +67,8 @@ if type(waiting) == 'number' then
   local has_draws = #found > 0 and redis.call('ZSCORE', KEYS[QUEUE], DRAWS)
   for i = 1, #found, 2 do
     if found[i] ~= OTHERS and #waiters < 2 * most then
-      -- Other programs may have written long members, or scores that are not integers and so not
-      -- tickets.
+      -- Truncate the member and round the score, since other programs may have written anything
+      -- there.
       waiters[#waiters + 1] = string.sub(found[i], 1, 256)
       local ticket = digits(math.max(0, tonumber(found[i + 1])))
       waiters[#waiters + 1] = has_draws and ticket % 1000 == 0 and '-' .. ticket or ticket

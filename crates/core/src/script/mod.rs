@@ -1,11 +1,12 @@
-//! The same ops as scripts for a server: their text, their arguments, and their replies.
+//! The Lua scripts that carry out ops on a server: their text, their arguments, and their replies.
 //!
 //! One op, or one [`Batch`] of ops, is one script and one round trip. Every script is given a
 //! request number and begins its reply with it. The property test of this crate drives the scripts
 //! and [`Row`](crate::Row) with the same sequences and demands equal replies.
 //!
-//! Each script reads its arguments, settles its usual case, and calls functions in `lib/`. Begin
-//! with `lib/queue.lua`, `lib/acquire.lua` and `lib/release.lua`. `build.rs` assembles the scripts.
+//! Each script reads its arguments and calls functions in `lib/`. The most frequent scripts first
+//! try a fast path for the usual case. Begin with `lib/queue.lua`, `lib/acquire.lua` and
+//! `lib/release.lua`. `build.rs` assembles the scripts.
 //!
 //! During the property test, a preloaded library freezes and moves the server's clock. The test
 //! compares replies, values, TTLs and fencing tokens. It also runs against more than four hundred
@@ -66,10 +67,10 @@ impl<'a> Call<'a> {
         Self { script: batch.script(), ops: Ops::Batch(batch), request, proves_rights: false }
     }
 
-    /// Makes a script that begins a lease first check the permissions for all later steps. If one
-    /// is missing, it does nothing, and the server answers `NOPERM`. A replica sets no new key,
-    /// even if it accepts writes. A caller that has to wait also gets an empty test message on its
-    /// channel. Returns whether the script begins a lease.
+    /// Adds first-use checks to a script that begins a lease, and returns whether this is such a
+    /// script. If a permission for a later step is missing, the script does nothing and answers
+    /// `NOPERM`. On a replica it sets no new key, even if the replica accepts writes. A caller that
+    /// has to wait also gets an empty test message on its channel.
     #[must_use]
     pub fn prove_rights(&mut self) -> bool {
         let Ops::One(op) = self.ops else { return false };

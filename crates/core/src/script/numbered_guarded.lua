@@ -1,5 +1,5 @@
--- guarded.lua for requests that share a connection: each reply names its request, and is small
--- enough not to delay the others.
+-- guarded.lua for requests that share a connection. Each reply carries its request number, and its
+-- size is limited so that it does not delay the others.
 --
 -- KEYS    those of guarded.lua
 -- ARGV    those of guarded.lua, then the request number, and the limit of the reply (bytes)

@@ -1,5 +1,5 @@
--- Polls for waiters in queues, and keeps the queues alive. It grants nothing and changes no
--- position: a waiter that may have something to acquire gets 'go', and acquires by itself.
+-- Checks for each waiter whether it should try to acquire now, and extends the TTLs of the queues.
+-- It grants nothing and moves nobody: a waiter that is answered 'go' sends its own acquisition.
 --
 -- KEYS    per waiter: lock, queue
 -- ARGV    1 request number, then per waiter: token, entry
@@ -17,12 +17,12 @@ local function poll(lock, queue, token, entry)
   if KEYS[lock] ~= at.key then
     at = {key = KEYS[lock], value = read(lock)}
   end
-  -- A value of another type is not a lock. The waiter's own acquisition reports that.
+  -- Answer 'go' if the lock is free or already this waiter's. Do so too if the key holds another
+  -- type, which the acquisition will report.
   if not at.value or at.value == token then return {'go'} end
   local position = redis.call('ZRANK', KEYS[queue], entry)
   if not position then return {'go'} end
-  -- Do not count OTHERS: other libraries do not wait, though their next turn has an entry in the
-  -- queue.
+  -- Leave OTHERS out of the position: it is the placeholder for other libraries, and not a waiter.
   if position > 0 and at.others == nil then at.others = redis.call('ZRANK', KEYS[queue], OTHERS) end
   if at.others and at.others < position then position = position - 1 end
   if not at.left then
@@ -35,7 +35,8 @@ end
 
 local replies, kept = {ARGV[1]}, true
 for i = 1, #KEYS / 2 do
-  -- pcall: an error at one lock must not affect the others. Its acquisition reports it.
+  -- Use pcall, so that an error at one lock does not affect the others. That waiter gets 'go', and
+  -- its acquisition reports the error.
   local polled, reply = pcall(poll, 2 * i - 1, 2 * i, ARGV[2 * i], ARGV[2 * i + 1])
   if not polled then reply = {'go'} end
   kept = kept and reply[1] ~= 'go'

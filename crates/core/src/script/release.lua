@@ -39,8 +39,8 @@ if is_alone and redis.pcall('GETRANGE', KEYS[FENCE], '0', '255') == number then
   return request
 end
 
--- Handles all other cases. As in acquire.lua, each library is included as late as possible, so that
--- the cases before it pay nothing for it.
+-- Handles all other cases. Included code costs time whenever it is reached, so each library is
+-- included only after the cases that do not need it.
 local function in_general()
   require 'lib/arguments'
   local retention = given(ARGV[4]) or DEFAULT_RETENTION_MS
@@ -50,7 +50,8 @@ local function in_general()
   local cooling = given(ARGV[7])
   local timeouts = string.match(ARGV[9] or '', '^!(.*)')
 
-  -- The usual case at a busy lock: the caller has waited with one entry, and wants nothing special.
+  -- The usual case at a busy lock: the holder had waited with one queue entry, and passes no
+  -- special options. Try the fast hand-over.
   require 'lib/first_waiter'
   local is_plain = #ARGV == 9 and not number and not leaves_tombstone and not cooling and not timeouts
   if is_plain and hand_to_first_waiter(token, ARGV[9], retention, others) then

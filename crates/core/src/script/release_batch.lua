@@ -1,5 +1,5 @@
--- Does what release.lua does, for several callers in their order. None of them leaves a tombstone,
--- keeps its lock for a while, or reports timeouts.
+-- Does what release.lua does, for several callers in the order given. None of them leaves a
+-- tombstone, has a minimum hold left, or reports timeouts.
 --
 -- KEYS    all locks, all queues, all fence keys
 -- ARGV    1 request number, 2 number of callers, 3 retention of the fence keys (ms), 4 what follows
@@ -19,7 +19,7 @@ require 'lib/messages'
 -- Whether the keys from index `first` on, one for each caller, hold the values in `list`, which are
 -- joined by spaces.
 local function have_values(first, list)
-  -- This fails unless all are strings.
+  -- table.concat raises an error if a key is missing or not a string, which counts as a mismatch.
   local are_strings, joined = pcall(table.concat, get_all(first, first + count - 1), ' ')
   return are_strings and joined == list
 end

@@ -19,8 +19,8 @@ local function ms_left(value)
   return first and first - end_score(0) or redis.call('PTTL', KEYS[LOCK])
 end
 
--- Takes a share, joins the queue, or refuses. As in acquire.lua, each library is included as late
--- as possible, so that the cases before it pay nothing for it.
+-- Takes a share, joins the queue, or refuses. Included code costs time whenever it is reached, so
+-- each library is included only after the cases that do not need it.
 local function acquire_share(caller)
   local value, other_type = read(LOCK)
   local is_holder = is_entitled(caller.token, value)
@@ -43,7 +43,8 @@ local function acquire_share(caller)
   local _, fault = next_number()
   if fault then return {caller.request, 'fault', fault} end
 
-  -- Without a queue, a caller that fits need not join one.
+  -- Join an existing queue first, so that waiters are served in order. Without a queue, the caller
+  -- joins only later, if it gets no share.
   local ticket = caller.entry and redis.call('EXISTS', KEYS[QUEUE]) == 1 and join(caller)
   local outcome, turn_ms = 'blocked', nil
   if not value then
@@ -76,8 +77,8 @@ if proves_rights then
   local refusal = missing_rights(true) or replica_refusal()
   if refusal then return refusal end
 end
--- This check is a write. After it, a server that is out of memory still accepts the writes that
--- admit waiters.
+-- Refuse on a replica. The check is itself a write, and after a script's first write even a server
+-- that is out of memory accepts those that admit waiters.
 local refusal = not_primary(QUEUE)
 if refusal then return refusal end
 return acquire_share({

@@ -15,8 +15,8 @@ local function has_several_shares()
   return redis.call('ZCOUNT', KEYS[SHARES], digits(end_score(0)), '+inf') > 1
 end
 
--- Releases the caller's share. As in acquire.lua, each library is included as late as possible, so
--- that the cases before it pay nothing for it.
+-- Releases the caller's share. Included code costs time whenever it is reached, so each library is
+-- included only after the cases that do not need it.
 local function release_share(caller)
   local value = read(LOCK)
   local is_writer = value == terms(caller.token) -- its downgrade has not arrived
@@ -27,7 +27,7 @@ local function release_share(caller)
     leave_queue(caller, is_holder)
   end
 
-  -- The usual case: other shares keep the group.
+  -- The usual case: other shares remain, so the group keeps the lock.
   if is_holder and not is_writer and has_several_shares() then
     leave(caller.token)
     local served = admit_next(caller)
@@ -53,8 +53,8 @@ local function release_share(caller)
   return reply
 end
 
--- This check is a write. After it, a server that is out of memory still accepts the writes that
--- admit waiters.
+-- Refuse on a replica. The check is itself a write, and after a script's first write even a server
+-- that is out of memory accepts those that admit waiters.
 local refusal = not_primary(QUEUE)
 if refusal then return refusal end
 local timeouts = string.match(ARGV[9] or '', '^!(.*)')

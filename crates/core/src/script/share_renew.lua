@@ -11,7 +11,8 @@ require 'lib/primary'
 require 'lib/raise'
 require 'lib/group'
 
--- This check is a write. After it, a server that is out of memory accepts ZADD.
+-- Refuse on a replica. The check is itself a write, and after a script's first write even a server
+-- that is out of memory accepts ZADD.
 local refusal = not_primary(QUEUE)
 if refusal then return refusal end
 local value, other_type = read(LOCK)

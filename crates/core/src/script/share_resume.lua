@@ -1,6 +1,6 @@
--- If the lock token has a share, extends it and gives it a new fencing token. If the lock token,
--- without its suffix of permits and limit, holds the exclusive lock, that becomes a share: a writer
--- is downgraded in this way.
+-- If the lock token has a share, extends it and gives it a new fencing token. This also downgrades
+-- a writer: if the exclusive lock is held by the same token without its suffix of permits and
+-- limit, that hold becomes a share.
 --
 -- KEYS    1 lock, 2 fence, 3 queue, 4 shares
 -- ARGV    those of resume.lua

@@ -8,12 +8,14 @@ pub struct Script {
     pub name: &'static str,
     /// The Lua source, without comments.
     pub text: &'static str,
-    /// The SHA-1 of the source, in hex. The build computes it, since hosts in FIPS mode refuse to.
+    /// The SHA-1 of the source, in hex. It is computed at build time, since hosts in FIPS mode
+    /// refuse to compute SHA-1.
     pub sha1: &'static str,
 }
 
 impl Script {
-    /// The same script without messages to waiters, for services that refuse these in scripts.
+    /// Returns the variant of this script that publishes no messages to waiters, for services that
+    /// forbid publishing in scripts.
     #[must_use]
     pub fn without_messages(&'static self) -> &'static Self {
         match self.name {

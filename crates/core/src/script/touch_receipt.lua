@@ -1,4 +1,5 @@
--- Writes to the receipt of a commit, so that a WAIT behind this script also covers the commit.
+-- Renews the TTL of a commit's receipt. Writes replicate in order, so a WAIT after this script also
+-- shows that the replicas have the commit.
 --
 -- KEYS    1 receipt
 -- ARGV    1 request number, 2 TTL (ms)

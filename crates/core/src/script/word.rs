@@ -2,7 +2,8 @@
 
 use crate::{Entry, FencingToken, LockKey, OtherLibraries, Retention, Timeouts, Token, Ttl};
 
-/// A key or an argument. It borrows from its op, so only a batch allocates.
+/// A key or an argument of a script. It borrows from its op; only `Computed`, which batches use,
+/// allocates.
 #[derive(Clone, Copy)]
 pub(super) enum CallWord<'a> {
     Bytes(&'a [u8]),

@@ -1,5 +1,5 @@
-//! Where a lock is: the slots of a cluster, and what sentinels say. The crate `tenure` does not
-//! re-export this.
+//! Finding the server of a lock: the slots of a cluster, and the primary that sentinels name. The
+//! crate `tenure` does not re-export this.
 
 mod host_port;
 mod monitored;

@@ -12,8 +12,8 @@ use crate::script::Answer;
 pub struct Monitored {
     /// The address at which the server listens.
     pub address: HostPort,
-    /// The run id of a primary, or the id of a sentinel, which outlasts a restart. `None` until the
-    /// sentinel has reached it.
+    /// The server's id: the run id of a primary, or a sentinel's own id, which survives its
+    /// restart. `None` until the reporting sentinel has reached the server.
     pub id: Option<String>,
     /// Whether the sentinel reaches the server.
     pub health: Health,
@@ -25,7 +25,7 @@ pub struct Monitored {
 pub enum Health {
     /// `s_down` or `o_down`: it has not answered for `down-after-milliseconds`.
     Down,
-    /// The sentinel has no connection to it, which is normal for a moment after a switch.
+    /// The sentinel has no connection to the server, which is normal for a moment after a failover.
     Disconnected,
     /// It answers.
     Up,

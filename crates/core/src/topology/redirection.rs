@@ -11,8 +11,9 @@ pub enum Redirection {
     /// The slot is being migrated to the given node, and the answering node has none of the keys.
     /// Nothing ran.
     Ask(HostPort),
-    /// The slot is being migrated, and the answering node has only some of the keys. Or the slot
-    /// belongs to a node without a known name, which only the slot map can show. Nothing ran.
+    /// The slot is being migrated, and the answering node has only some of the keys. Also used for
+    /// a `MOVED` to an unknown host (`?`), which the client must look up in the slot map. Nothing
+    /// ran.
     TryAgain,
     /// The slot is being migrated, and the script has stopped at a key that it had deleted itself.
     /// A part of it ran.
@@ -34,8 +35,9 @@ impl Redirection {
                 if code == "MOVED" && host == "?" {
                     return Some(Self::TryAgain);
                 }
-                // An empty host means the answering node's own. The slot map does not name the
-                // target of an `ASK`, so that host is also the best guess for an unknown one (`?`).
+                // Use the answering node's host if the error names none, as the protocol specifies.
+                // Do the same for an `ASK` to an unknown host (`?`): the slot map does not list
+                // migration targets, so there is no better guess.
                 let host = if matches!(host, "" | "?") { answering_host } else { host };
                 let server = HostPort::new(host, port.parse().ok()?)?;
                 Some(if code == "ASK" { Self::Ask(server) } else { Self::Moved(slot, server) })

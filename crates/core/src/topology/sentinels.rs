@@ -17,9 +17,9 @@ pub struct Opinion {
 }
 
 impl Opinion {
-    /// Whether `other` differs from this opinion without having a later epoch, so that its sentinel
-    /// may just be behind. An equal epoch counts too: a sentinel that learns of a failover between
-    /// two commands gives the new primary with the old epoch.
+    /// Whether `other` may just be outdated: it differs from this opinion, and its epoch is not
+    /// later. An equal epoch is included, since a sentinel that learns of a failover between our
+    /// two commands reports the new primary with the old epoch.
     #[must_use]
     pub fn supersedes(&self, other: &Self) -> bool {
         other.epoch <= self.epoch && other != self
@@ -28,8 +28,9 @@ impl Opinion {
     /// Parses the replies to `SENTINEL MASTER`, as a list of names and values, and to
     /// `SENTINEL GET-MASTER-ADDR-BY-NAME` after it.
     ///
-    /// The reply to `SENTINEL MASTER` has an address, too. But the sentinel that leads a failover
-    /// gives the old address there for a second, together with the new epoch.
+    /// The address is taken from the second reply, although the first has one too. For a second,
+    /// the sentinel that leads a failover still gives the old address in the first reply, together
+    /// with the new epoch.
     #[must_use]
     pub fn read(master: &Answer, address: &Answer) -> Option<Self> {
         let epoch = text(field(master, "config-epoch")?)?.parse().ok()?;

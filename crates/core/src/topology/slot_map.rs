@@ -80,8 +80,8 @@ impl SlotMap {
         owners.all(|(own, other)| (Some(*own) == here) == (Some(*other) == there))
     }
 
-    /// Whether the two maps have no node in common, and so are those of two clusters. A service
-    /// that hides the ids of its nodes is never taken for another.
+    /// Whether the two maps share no node id, and so describe different clusters. Always false if a
+    /// service hides the ids of its nodes.
     #[must_use]
     pub fn is_foreign_to(&self, other: &Self) -> bool {
         !self.ids.is_empty() && !other.ids.is_empty() && self.ids.is_disjoint(&other.ids)

@@ -2,12 +2,14 @@
 
 use crate::{FencingToken, Timestamp, Ttl};
 
-/// What an answered request proves about later grants: a grant with a larger fencing token was made
-/// after that request was sent, and its TTL began after that too.
+/// Evidence of when a handed-over lease began. It holds the time at which a waiter's request was
+/// queued, and the last fencing token in the reply. Any grant with a larger fencing token was made
+/// later, so its TTL also began after that time.
 ///
-/// So a waiter that counts the TTL from before the request may stop too early, but never too late.
-/// This needs no clock of the server. `docs/contributing/decisions.md` has the assumptions, and the
-/// shortest counterexamples to simpler rules; `testing/models` searches all of them.
+/// So a waiter that counts the TTL from that time may stop using the lock too early, but never too
+/// late. The server's clock is not needed. `docs/contributing/decisions.md` has the assumptions,
+/// and the shortest counterexamples to simpler rules; `testing/models` checks the rules
+/// exhaustively.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct GrantProof {
     sent: Timestamp,
@@ -22,20 +24,22 @@ impl GrantProof {
         Self { sent, last_fencing_token }
     }
 
-    /// Whether the waiter may rely on a grant with this fencing token, for which its entry has
-    /// asked the lock's full `ttl`. Otherwise it must acquire the lock first.
+    /// Whether the waiter may use a grant with this fencing token on the notification alone. Its
+    /// queue entry must have asked for the lock's full `ttl`. If this is false, the waiter must
+    /// first confirm the grant with an acquisition.
     ///
-    /// The waiter must also acquire first once a renewal would be due, so a handed-over lease
-    /// survives as long a pause as any other. The caller must have no unanswered acquisition with
-    /// the same token: it could arrive after the release, and queue again.
+    /// It is also false once a renewal would be due, so that a handed-over lease starts with as
+    /// much time in reserve as any other. The caller must have no unanswered acquisition with the
+    /// same token, which could arrive after the release and join the queue again.
     #[must_use]
     pub fn covers(&self, now: Timestamp, fencing_token: FencingToken, ttl: Ttl) -> bool {
-        // Without a last fencing token, the fence key of an earlier grant may have expired.
+        // If the reply had no last fencing token, the grant may be an earlier one whose fence key
+        // had expired. So it is not covered.
         let is_later = self.last_fencing_token.is_some_and(|last| fencing_token > last);
         is_later && now < self.sent + ttl.validity() / 3
     }
 
-    /// The time from which the TTL of a covered grant counts.
+    /// The time from which to count the TTL of a grant that `covers` accepts.
     #[must_use]
     pub const fn sent(&self) -> Timestamp {
         self.sent

@@ -19,9 +19,10 @@ use crate::{
 /// a waiter that came first is not served first. Without notifications, waiters poll at most about
 /// four times a second.
 ///
-/// **Clients of other libraries do not queue**, but poll. Once one of them has held the lock, it
-/// stays free for them after at most two waiters, until one of them takes it, for at most 300 ms.
-/// [`OtherLibraries`](crate::OtherLibraries) says what happens before that.
+/// **Clients of other libraries do not queue**, but poll. Once one of them has held the lock,
+/// tenure serves at most two waiters and then leaves the lock free for up to 300 ms, so that they
+/// can take it. [`OtherLibraries`](crate::OtherLibraries) says what happens before one has been
+/// seen.
 ///
 /// ```
 /// # use tenure_core as tenure;
@@ -39,8 +40,8 @@ pub enum Wait {
     #[default]
     Forever,
     /// Wait at most this long. The last try is at the deadline itself. Zero means a single try.
-    /// With several nodes it is repeated for up to a second while the votes are split, since the
-    /// lock may then have no holder.
+    /// With several nodes, even that try is repeated for up to a second while competing clients
+    /// each get a minority of the votes, since the lock may then have no holder.
     Within(Duration),
 }
 
@@ -53,12 +54,13 @@ impl Wait {
 
 /// The client's side of waiting, for one waiter: when to try again, and when to give up.
 ///
-/// A waiter in the queue is notified of its turn. Its timer only covers what causes no
-/// notification: a holder that died, or a lost message. Every waiter has a timer, since the head of
-/// the queue may be dead; the timers are staggered by position, so that not all waiters poll at
-/// once. Where there is no queue (on a node that permits no channels, and with several nodes) the
-/// waiter polls, with growing, jittered delays. It never sleeps past its deadline, and the last try
-/// is at the deadline itself.
+/// A waiter in the queue is notified when it gets the lock. Its timer is only for events without a
+/// notification: a holder that died, or a lost message. Every waiter has a timer, since the first
+/// one may be dead. The timers are staggered by position, so that not all waiters poll at once.
+///
+/// There is no queue with several nodes, or on a node that permits no channels. The waiter then
+/// polls, with growing, jittered delays. It never sleeps past its deadline, and the last try is at
+/// the deadline itself.
 ///
 /// With several nodes, a [notification](Waiting::handle_notification) ends a pause early. All
 /// waiters get it at the same moment, so each first pauses for a random time.
@@ -66,14 +68,15 @@ impl Wait {
 pub struct Waiting {
     /// The time of the last try; `None` without a limit.
     until: Option<Timestamp>,
-    /// For a wait of zero: until when the try is repeated while the votes are split.
+    /// For a wait of zero: the time until which it still retries if competing clients each get only
+    /// a minority of the votes.
     split_until: Option<Timestamp>,
     backoff: Backoff,
     was_refused: bool,
     ticket: Option<Ticket>,
     suspect: Option<Channel>,
-    /// When the first grant to the suspect channel ends. A channel is suspect if it was handed the
-    /// lock, and its client may be stopped.
+    /// When the first grant to `suspect` ends. That is the channel of a client that was handed the
+    /// lock and may be frozen.
     suspect_due: Timestamp,
     jitter: JitterWindow,
     /// How often in a row this waiter, as the first in the queue, found the lock held by another
@@ -123,35 +126,38 @@ impl Waiting {
         self.was_refused
     }
 
-    /// The channel to name as suspect in the next try. Its client was handed the lock and may be
-    /// stopped, so the node skips its waiters if that grant has expired.
+    /// The channel of a client that was handed the lock and may be frozen. The first try after that
+    /// grant's end sends it to the node, which drops that channel's waiters if the grant has
+    /// expired.
     #[must_use]
     pub const fn suspect(&self) -> Option<&Channel> {
         self.suspect.as_ref()
     }
 
-    /// Whether the first grant to the suspect channel has ended by `now`.
+    /// Whether the grant to the possibly frozen client, `suspect`, has ended by `now`. Of several
+    /// grants in a row to that client, the first one decides.
     #[must_use]
     pub fn is_suspect_due(&self, now: Timestamp) -> bool {
         now >= self.suspect_due
     }
 
-    /// The latest time for the next try: just after the first grant to the suspect channel ends, or
-    /// `Timestamp::MAX` without a suspect.
+    /// The latest time for the next try: just after the first grant to the possibly frozen client,
+    /// `suspect`, ends. `Timestamp::MAX` if there is no such client.
     #[must_use]
     pub fn latest_try(&self) -> Timestamp {
         if self.suspect.is_some() { self.suspect_due + AFTER_END } else { Timestamp::MAX }
     }
 
-    /// Ends the suspicion, and returns the channel. A suspect counts for one try, and for the
-    /// requests that continue it after [`Reply::More`](crate::Reply::More).
+    /// Returns and clears the channel of the possibly frozen client. It is sent with one try only,
+    /// including the requests that continue that try after [`Reply::More`](crate::Reply::More).
     #[must_use]
     pub fn take_suspect(&mut self) -> Option<Channel> {
         self.suspect.take()
     }
 
-    /// Records that a try has named the suspect, and found the lock held. The suspicion ends,
-    /// unless the key is about to expire: the node's clock may be slower than ours.
+    /// Records that a try reported a client as possibly frozen, but found the lock still held. That
+    /// client is no longer suspected, unless the key is about to expire. Then it may be the same
+    /// grant, since the node's clock may be slower than ours.
     pub fn handle_named_suspect(&mut self, now: Timestamp, ttl_left: TtlLeft) {
         match ttl_left.get() {
             Some(left) if left <= MAX_GRANT_DRIFT => self.suspect_due = now + left,
@@ -194,24 +200,25 @@ impl Waiting {
             return self.clip(now, now + jittered(RACE_POLL, random));
         }
         if position == 0 && !held.holder.is_foreign() {
-            // Most locks are released before it is worthwhile to watch the key.
+            // The first waiter polls after at most `HEAD_FIRST`, and only then watches the key for
+            // changes. Most locks are released sooner, which saves setting up the watch.
             let left = held.ttl_left.get().unwrap_or(MAX_POLL_INTERVAL);
             return self.clip(now, now + (left + AFTER_END).min(HEAD_FIRST));
         }
         Self::next_poll(self.deadline(), now, held, position, false, random)
     }
 
-    /// Whether other libraries keep taking the lock before this waiter, which is the first in the
-    /// queue, learns of its release. Then it polls quickly, since the lock is free only for the
-    /// time that their next request takes.
+    /// Whether this waiter is first in the queue, but other libraries keep retaking the lock before
+    /// it learns of a release. It then polls quickly, since the lock is free only until their next
+    /// request arrives.
     #[must_use]
     pub const fn loses_races(&self) -> bool {
         self.lost_races >= MAX_LOST_RACES
     }
 
-    /// Returns when a waiter with this deadline polls again, if nothing but the remaining TTL has
-    /// changed. Unless the key is `watched` for changes, the first waiter polls often, since no
-    /// message reports that a lock was deleted by hand, or released by another library.
+    /// Returns when a queued waiter should poll next, or `None` once `deadline` is reached. No
+    /// message reports that a lock was deleted by hand, or released by another library. So the
+    /// first waiter polls often, unless the key is `watched` for changes.
     #[must_use]
     pub fn next_poll(
         deadline: Timestamp,
@@ -222,7 +229,8 @@ impl Waiting {
         random: u64,
     ) -> Option<Timestamp> {
         if position == 0 && !watched && held.holder.is_foreign() {
-            // No message follows the release of a foreign holder, so the head polls for all.
+            // Other libraries do not announce a release, so the first waiter polls on behalf of the
+            // whole queue.
             return clip(deadline, now, now + jittered(FOREIGN_POLL, random));
         }
         let left =
@@ -234,8 +242,8 @@ impl Waiting {
         clip(deadline, now, now + left + AFTER_END + STAGGER * behind)
     }
 
-    /// Returns the latest time at which a client's first waiter for this lock must poll, wherever
-    /// it is in the queue. If the holder has died, no release serves the queue, and all waiters
+    /// Returns the latest time at which one of this client's waiters must poll, however far back in
+    /// the queue it is. If the holder has died, no release hands the lock over, and all waiters
     /// ahead may have died with it.
     #[must_use]
     pub fn latest_poll(now: Timestamp, held: &Held) -> Timestamp {
@@ -248,8 +256,9 @@ impl Waiting {
         self.jitter.handle_round(took);
     }
 
-    /// Several clients hold a part of the nodes each, and none is known to have a majority. Returns
-    /// when to try again, or `None` to give up. Doubles the jitter window.
+    /// Handles split votes: competing clients each hold some nodes, and none is known to have a
+    /// majority. Doubles the range of the random pause. Returns when to try again, or `None` to
+    /// give up.
     #[must_use]
     pub fn handle_split(
         &mut self,
@@ -266,8 +275,8 @@ impl Waiting {
         }
     }
 
-    /// The lock was released on one of several nodes. Returns when to try again, instead of at
-    /// `next`.
+    /// Handles the news that a quorum lock was released. `next` is the planned time of the next
+    /// try. Returns the new time: after a short random pause, unless `next` is that soon anyway.
     ///
     /// Each node sends a notification of the same release; only the first one changes anything.
     #[must_use]
@@ -277,15 +286,15 @@ impl Waiting {
         next: Timestamp,
         random: u64,
     ) -> Timestamp {
-        // Another client may win, and its hold may be short too.
+        // Restart the backoff: if another client wins the lock, it may release it soon too.
         self.backoff.reset();
         let is_soon = next <= now + self.jitter.whole();
         if is_soon { next } else { now + self.jitter.part(random) }
     }
 
     /// Records that the lock was handed to another waiter, and that this waiter must poll when that
-    /// grant ends. Returns when to poll. Behind a grant with a full TTL, that is before its end:
-    /// the waiter is next by now, and must notice a lost message or a deleted key.
+    /// grant ends. Returns when to poll. For a long grant that is after only `HEAD_POLL`, since
+    /// this waiter may be next and must notice a lost message or a deleted key.
     #[must_use]
     pub fn handle_successor_watch(
         &mut self,
@@ -307,8 +316,8 @@ impl Waiting {
 
     /// The state of the lock is unknown. Returns when to try again, or `None` to give up.
     ///
-    /// A wait without a limit survives an outage only if a server has answered before. If none ever
-    /// has, a wrong address is more likely than an outage.
+    /// A wait without a limit keeps trying only if an earlier try found the lock held. Otherwise a
+    /// wrong address is more likely than an outage, so it gives up.
     #[must_use]
     pub fn handle_unknown(&mut self, now: Timestamp, random: u64) -> Option<Timestamp> {
         if self.until.is_none() && !self.was_refused {
@@ -337,7 +346,8 @@ impl Waiting {
         self.until.map(|until| until.since(now))
     }
 
-    /// Tries at `next`, or when the holder's TTL ends if that is earlier.
+    /// Returns the time of the next try: `next`, or just after the holder's TTL ends if that is
+    /// earlier. The deadline limits both.
     fn before_end(&self, now: Timestamp, next: Timestamp, left: TtlLeft) -> Option<Timestamp> {
         let end = left.get().map_or(Timestamp::MAX, |left| now + left + AFTER_END);
         self.clip(now, next.min(end))
@@ -371,9 +381,9 @@ const MAX_POLL_PAUSE: Duration = Duration::from_millis(250);
 const FOREIGN_POLL: Duration = Duration::from_millis(100);
 
 /// How often in a row the first waiter must find the lock held by another library before it polls
-/// quickly. So many races are lost only to a client that asks again at once after each release.
-/// After 240 quick polls the count wraps, and the waiter is notified of releases again: the hold
-/// may be a long one.
+/// quickly. So many losses suggest a client that retakes the lock right after each release. But it
+/// may also be one long hold, so after 240 quick polls the counter wraps and normal waiting
+/// resumes.
 const MAX_LOST_RACES: u8 = 16;
 
 /// The mean pause between polls while the first waiter keeps losing the lock to another library.
@@ -393,7 +403,8 @@ const MAX_GRANT_DRIFT: Duration = Duration::from_millis(30);
 /// whole milliseconds, is past the expiry.
 const AFTER_END: Duration = Duration::from_millis(2);
 
-/// Limits how long a waiter relies on a TTL: the server's clock may have been stepped.
+/// The most of a key's remaining TTL that a waiter sleeps through before it polls. The key may
+/// expire early if the server's clock is stepped.
 const MAX_POLL_INTERVAL: Duration = Duration::from_secs(30);
 
 /// How much later each further position in the queue polls. The total is limited to half a minute.

@@ -1,7 +1,6 @@
 -- Scripts for a batch of locks. Their KEYS are all locks, then all queues, then all fence keys.
 --
--- These scripts use `unpack`, so a client sends them only where it knows that the server is no
--- proxy.
+-- These scripts use `unpack`, so a client sends them only to a server that it knows is not a proxy.
 require 'lib/keys'
 
 local function select_lock(i, count)

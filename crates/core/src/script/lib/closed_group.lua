@@ -1,5 +1,5 @@
--- The fast path by which a share joins the queue: a writer or a full group holds the lock, so there
--- is nobody to admit, and the caller is a new waiter.
+-- The fast path by which a new waiter for a share joins the queue. It applies if a writer or a full
+-- group holds the lock, so that nobody can be admitted.
 require 'lib/held_lock'
 require 'lib/members'
 

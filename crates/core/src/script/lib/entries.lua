@@ -11,28 +11,29 @@ local function parse_entry(member)
   if grant_ttl and #grant_ttl < 16 then return token, channel, grant_ttl end
 end
 
--- Whether an entry is older than half the TTL that it asks for. It then gets a provisional grant, which
--- its waiter must confirm. Otherwise each process of a dead host would block the lock for a whole TTL.
--- A dead holder's key lasts for two thirds of a TTL or more, so by then its host's entries are outdated.
+-- Whether an entry is older than half the TTL that it asks for. It then gets only a short grant,
+-- which its waiter must confirm. Otherwise each waiting process of a dead host would block the lock
+-- for a whole TTL. Half is enough: a dead holder's key lasts at least two thirds of a TTL, so its
+-- host's entries are outdated when the key expires.
 local function is_outdated(grant_ttl, ticket, now)
   local ttl_ms, age_us = tonumber(grant_ttl), now - ticket
   if ttl_ms <= PROVISIONAL_TTL or age_us <= ttl_ms * 500 then return false end
   if age_us > ttl_ms * 1000 then return true end
-  -- A ticket with a head start may be as old as the whole TTL, since the head start adds some
-  -- seconds to its age. Otherwise nearly every grant of an overloaded lock would need a
-  -- confirmation.
+  -- A head start makes a ticket look some seconds older, so allow such a ticket the whole TTL.
+  -- Otherwise nearly every grant of an overloaded lock would need a confirmation.
   local is_drawn = ticket % 1000 == 0 and tonumber(redis.pcall('ZSCORE', KEYS[QUEUE], DRAWS))
   return not is_drawn
 end
 
--- Restores a popped member. Popping the last one deleted the queue, and with it its TTL.
+-- Puts a popped member back, and restores the queue's TTL, which is lost if the pop emptied the
+-- queue.
 local function put_back(member, score)
   redis.call('ZADD', KEYS[QUEUE], score, member)
   redis.call('PEXPIRE', KEYS[QUEUE], QUEUE_EXTRA_MS)
 end
 
 -- Returns the queue member that records a liveness check of the waiter with this entry. The check
--- counts as unanswered while the waiter has this score: see lib/question.
+-- is unanswered as long as the waiter's score equals `score`: see lib/question.
 local function question_mark(entry, score)
   return '!' .. entry .. ' ' .. digits(score)
 end

@@ -22,10 +22,10 @@ local function first_hindered(channel_of_head, me)
   end
 end
 
--- Checks that the first waiter is still running, if it holds up a share of another connection that
--- would fit. That share's waiter is told when to ask again. So is the caller, since that waiter may
--- be stopped too; but only if the caller has just arrived or started the check, so that not all
--- waiters come back each time.
+-- Starts a liveness check of the first waiter, if it blocks a share of another connection that
+-- would fit. The blocked waiter is told to ask again when the answer is due. It may be frozen too,
+-- so a blocked caller is told as well. That happens only if the caller is new or started the check,
+-- so that not all waiters return for every check.
 local function watch_head(head, caller, me)
   local _, channel_of_head = parse_entry(head)
   local own = caller.entry and string.match(caller.entry, ' (%S+)')
@@ -39,9 +39,10 @@ local function watch_head(head, caller, me)
   end
 end
 
--- Removes shares that have ended. Then gives waiters provisional shares in their order, while they
--- fit, and removes those that are dead or have missed a liveness check. `me` is the caller's token
--- if it wants a share. Returns one of these words, and whether a waiter got a share:
+-- Removes expired shares. Then admits waiters in order while they fit: each gets a short-lived
+-- share, which it must confirm. Waiters that are dead or have missed a liveness check are removed.
+-- `me` is the caller's token if it wants a share. Returns one of these words, and whether a waiter
+-- got a share:
 --
 --   'me'       the caller is the first waiter, and fits
 --   'nobody'   nobody waits any more
@@ -50,15 +51,15 @@ end
 local function admit(caller, me)
   local ended = ended_shares(MAX_ENDED)
   for i = 1, #ended do leave(ended[i]) end
-  -- A share that expired without a release may be the provisional grant of the suspect connection,
-  -- whose client is then probably stopped.
+  -- If a share has expired without a release, it may be the unconfirmed grant to the channel that
+  -- the caller suspects of being frozen. So remove that channel's waiters.
   if #ended > 0 and me then remove_suspect(caller.suspect, me) end
   if #ended == MAX_ENDED then return 'more' end
   local outcome, granted, granted_ttl = 'more', nil, nil
   local head -- a first waiter that does not fit, while there is room for others
   for _ = 1, MAX_EXAMINED do
-    -- While the group is full, dead waiters stay in the queue until their turn comes, as they do
-    -- behind an exclusive holder.
+    -- If the group is full, stop without removing dead waiters. As behind an exclusive holder, they
+    -- are removed only when they could be served.
     if is_full() then
       outcome = 'blocked'
       break
@@ -69,7 +70,8 @@ local function admit(caller, me)
       break
     end
     local token, channel, grant_ttl = parse_entry(entry)
-    -- An old entry of a token that has its share must not give it other slots.
+    -- Drop the entry if its waiter is dead or already has a share. Admitting a leftover entry would
+    -- give that share other slots.
     local waits = token and (token == me or is_heard(channel)) and not live_score(token)
     if waits and not fits(token) then
       if not skip_if_silent(entry, me) then
@@ -93,8 +95,8 @@ local function admit(caller, me)
     end
   end
   if granted then watch_hand_over(me, caller.entry, granted, granted_ttl) end
-  -- The liveness check comes last, since a waiter obeys its latest message, and the first waiter
-  -- must answer at once.
+  -- Send the liveness check last. A waiter obeys only its latest message, so a later one could make
+  -- the first waiter miss the check.
   if head then watch_head(head, caller, me) end
   return outcome, granted
 end

@@ -2,21 +2,22 @@
 require 'lib/free_lock'
 require 'lib/queue'
 
--- Whether a queue member has a score from `now` to `highest`. OTHERS is ignored, since the next
--- turn of other libraries may be planned for a later time.
+-- Whether a queue member has a score from `now` to `highest`. It ignores OTHERS, the placeholder
+-- for other libraries, whose score may lie in the future.
 local function has_later(now, highest)
   local later = redis.call('ZREVRANGEBYSCORE', KEYS[QUEUE], highest, now, 'LIMIT', '0', '2')
   return later[later[1] == OTHERS and 2 or 1]
 end
 
 -- Adds the caller's entry with the clock as its ticket, and returns the reply. If the fast path
--- does not apply, it changes nothing and returns nil, and the general path takes over. That also
--- handles commands that the server refuses, hence the pcalls. `ms_left`, if given, replaces the
--- lock's TTL as the time at which the caller should ask again. `lead`, if given, is how far (us) to
--- backdate the ticket.
+-- does not apply, it changes nothing and returns nil, and the general path takes over. It uses
+-- pcall so that a refused command does the same.
+--
+-- `ms_left`, if given, replaces the lock's TTL as the time after which the caller should ask again.
+-- `lead`, if given, is how far (us) to backdate the ticket.
 local function join_as_newcomer(request, token, entry, ms_left, lead)
-  -- For a backdated ticket only an overload rules out the fast path, and later tickets do not. This
-  -- is checked first, so that an overloaded lock spends little time here.
+  -- A backdated ticket may go anywhere in the queue, so it needs the general path only under
+  -- overload. Check that first, so that an overloaded lock spends little time here.
   if lead and redis.pcall('ZSCORE', KEYS[QUEUE], OVERLOAD) then return end
   local holder = redis.pcall('GETRANGE', KEYS[LOCK], '0', '255')
   local is_ours = type(holder) == 'string' and string.sub(holder, 33, 33) == '@'
@@ -27,7 +28,9 @@ local function join_as_newcomer(request, token, entry, ms_left, lead)
   local fence = redis.pcall('GET', KEYS[FENCE])
   if not is_usual(now, fence, now) then return end
 
-  -- Without tombstones, one command shows that there is neither a later ticket nor an overload.
+  -- Leave the fast path if the lock is overloaded or a waiter has a later ticket. Usually no member
+  -- scores above `now`, which rules out both with one command. If one does, it may be just a
+  -- tombstone, so check the two conditions separately.
   if not lead and has_later(now, '+inf') then
     local ends = redis.call('ZSCORE', KEYS[QUEUE], OVERLOAD)
     if ends and ends - TOMBSTONES > now / 1000 or has_later(now, LAST_TICKET) then return end

@@ -5,15 +5,17 @@ require 'lib/group'
 -- Begins a group with the caller's share. Returns false if the lock's key has appeared or vanished
 -- since `value` was read, which happens only where scripts are not atomic.
 --
--- The caller has the whole lock until its share exists. So no other share finds an empty group, and
--- a script that fails halfway leaves none.
+-- The caller holds the lock exclusively until its share has been added. So no other share finds an
+-- empty group, even if the script fails halfway.
 local function begin_group(caller, value, ttl)
   local ms = digits(math.min(ttl, MAX_SHARE_MS))
   local is_taken = redis.call('SET', KEYS[LOCK], value or caller.token, value and 'XX' or 'NX', 'PX', ms)
   if not is_taken then return false end
-  -- A user that cannot give the set a TTL must fail before there is a set.
+  -- Try PEXPIRE before the set is created, so that a user without that permission fails here and
+  -- leaves no set without a TTL.
   redis.call('PEXPIRE', KEYS[SHARES], ms)
-  -- The shares of an earlier group, which was released by force, must not come back.
+  -- Delete any shares left by an earlier group that was released by force, or they would become
+  -- valid again.
   remove_all()
   enter(caller.token, ttl, ms)
   redis.call('SET', KEYS[LOCK], SHARED, 'PX', ms)
@@ -35,8 +37,8 @@ local function hold_share(caller, value)
   local outcome, has_granted = admit(caller)
   local fence_ttl = number_ttl(number, cover(), caller.retention)
   redis.call('SET', KEYS[FENCE], number, 'PX', digits(fence_ttl))
-  -- Have the caller repeat its request, since nobody else would reach the live waiters behind many
-  -- dead ones.
+  -- If `admit` reached one of its limits before it admitted anybody, have the caller repeat its
+  -- request. No other request would reach the live waiters behind many dead ones.
   if outcome == 'more' and not has_granted then return {caller.request, 'more'} end
   local reply = {caller.request, 'shared', number}
   local _, permits = terms(caller.token)

@@ -1,4 +1,5 @@
--- A token that already holds the lock: it confirms a hand-over, repeats a request, or resumes.
+-- Requests from the token that already holds the lock. They confirm a hand-over, repeat an attempt,
+-- or resume a lease.
 require 'lib/numbers'
 require 'lib/raise'
 

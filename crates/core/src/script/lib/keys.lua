@@ -2,7 +2,7 @@
 -- are indexes and not names, since some services accept only commands with a key of the form
 -- KEYS[n].
 --
--- While a slot migrates key by key, a script starts only if all its keys exist, and any command fails
--- at a key that the script has since deleted or emptied. So a release deletes the lock and the shares
--- last, and uses pcall wherever it may have emptied the queue.
+-- While a cluster slot migrates key by key, a script starts only if all its keys exist. Once the
+-- script has deleted or emptied a key, any further command on that key fails. So a release deletes
+-- the lock and the shares last, and uses pcall wherever it may have emptied the queue.
 local LOCK, FENCE, QUEUE = 1, 2, 3

@@ -1,9 +1,10 @@
--- The end of a group.
+-- Releasing the last share of a group.
 require 'lib/group'
 require 'lib/serve'
 
 -- A member that keeps the set of shares from becoming empty, since a script cannot use an emptied
--- key while its slot migrates. Its score is the limit of a reader, which keeps nobody out.
+-- key while its slot migrates. Its score encodes the largest possible limit of permits, so it keeps
+-- no share out.
 local PLACEHOLDER = '<'
 local PLACEHOLDER_SCORE = '14294967295'
 
@@ -21,7 +22,8 @@ local function release_last_share(caller)
     redis.call('ZREM', KEYS[SHARES], PLACEHOLDER)
     return served
   end
-  -- If the hand-over fails, a repeated release finds its own token, and not an empty group.
+  -- Put the caller's token at the lock's key first. If the hand-over below fails, a repeated
+  -- release then finds an ordinary lock, and not an empty group.
   redis.pcall('SET', KEYS[LOCK], caller.token, 'XX', 'KEEPTTL')
   if type(redis.pcall('DEL', KEYS[SHARES])) == 'table' then
     -- DEL was refused. Remove the placeholder now, since a repeated release does not reach this

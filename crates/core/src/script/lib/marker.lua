@@ -43,11 +43,13 @@ local function has_kept_data(m, server, receipt, check)
   if not m or m.db ~= check.database then return false end
   local has_second = server.second ~= string.rep('0', 40)
   if m.run ~= server.run then
-    -- A marker with another run_id is from before a restart, or was replicated from a primary.
+    -- Another run_id means that the server has restarted, or has replicated the marker from a
+    -- primary. Trust its data only if it is durable and was never a replica.
     return check.is_durable and not has_second and not server.has_received
   end
-  -- A backup or an expired backlog changes only master_replid. master_replid2 shows a promotion
-  -- even after CONFIG RESETSTAT; it equals the marker's id if the server never reached its primary.
+  -- The server has not restarted, so it has kept its data unless it has been a replica. A backup or
+  -- an expired backlog changes only master_replid. A promotion sets master_replid2, which survives
+  -- CONFIG RESETSTAT; it equals the marker's id if the server never reached its primary.
   if has_second and server.second ~= m.replid then return false end
   return server.received == '0' or server.has_received
     and redis.pcall('GET', KEYS[receipt]) == m.replid .. ' ' .. server.received
@@ -55,7 +57,7 @@ end
 
 -- Returns the marker for a server with a new replication id, and its receipt if it needs one.
 local function marker_for(id, info, m, had_text, receipt, check, now)
-  -- Redis 6 does not count what it receives as a replica.
+  -- The bytes received as a replica. This is nil on Redis 6, which does not count them.
   local received = string.match(redis.call('INFO', 'stats'), 'total_net_repl_input_bytes:(%d+)')
   local server = {
     run = string.match(redis.call('INFO', 'server'), 'run_id:(%x+)') or '0',
@@ -72,7 +74,7 @@ local function marker_for(id, info, m, had_text, receipt, check, now)
   return m, server.has_received and id .. ' ' .. received
 end
 
--- Updates the marker for an operator. Returns whether that opens the server.
+-- Records the span that an operator declares. Returns whether the declaration opens the server.
 local function declare(m, span)
   if span == 0 then
     -- With a span of 0, the operator declares that no forgotten lock is held any more.
@@ -91,8 +93,9 @@ local function judge(m, check, now)
     return 'opened', ''
   end
   if check.span <= m.open then return 'eligible', '' end
-  -- Enough time must have passed by both clocks. No client waits longer than that after its own
-  -- first request, whatever the clocks showed before.
+  -- The server opens once `needed` has passed by both its clock and the client's. If a clock was
+  -- set back to before the closing, restart its wait now, so that no client waits longer than
+  -- `needed` after its first request.
   local needed = math.max(check.span, m.floor)
   m.since = math.min(m.since, now)
   m.client_since = math.min(m.client_since, check.client_ms)
@@ -125,8 +128,9 @@ local function eligibility(marker, receipt, check)
   local written = string.format('%.0f %s %.0f %.0f %.0f %s %s %.0f %.0f', m.db, m.replid, m.open,
     m.longest, m.floor, m.cause, m.run, m.since, m.client_since)
   if check.mode ~= 'peek' and written ~= text then
-    -- A server that is out of memory refuses the write, but must still renew leases: the next
-    -- request decides again, and a closed server stays closed. Only an operator is told.
+    -- Ignore a failed write, except for an operator's request: a server that is out of memory must
+    -- still renew leases. That is safe, since the next request decides again, and a closed server
+    -- stays closed.
     if check.mode == 'open' then
       redis.call('SET', KEYS[marker], written)
     else

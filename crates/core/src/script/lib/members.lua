@@ -34,8 +34,8 @@ local function live_score(token)
   return score >= end_score(0) and score
 end
 
--- Whether the token already has its share, or has the whole lock: as a waiter that an exclusive
--- release has served, or as a writer that becomes a reader.
+-- Whether the token may have its share without queueing. It may if it already has the share, if a
+-- hand-over gave it the whole lock, or if it belongs to the writer that is downgrading.
 local function is_entitled(token, value)
   if value == SHARED then return live_score(token) end
   return value == token or value == terms(token)
@@ -58,8 +58,8 @@ local function slot_member(i, token)
   return '#' .. i .. ' ' .. token
 end
 
--- Adds a share to the group, in the lowest free slots. A new set gets the TTL `set_ttl` at once,
--- since a script that is denied a later command would otherwise leave it forever.
+-- Adds a share to the group, in the lowest free slots. If `set_ttl` is given, the set of shares
+-- gets that TTL at once. Otherwise a new set would stay forever if a later command were denied.
 local function enter(token, ttl, set_ttl)
   local _, permits, limit = terms(token)
   read_counts()

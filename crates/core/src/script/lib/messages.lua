@@ -2,9 +2,9 @@
 require 'lib/keys'
 
 -- Whether a channel is sharded, which its hash tag shows. In a cluster, a waiter's channel is in
--- the slot of its lock. The waiter subscribes to it both as a sharded channel, whose messages stay
--- in the shard, and as a classic one. The latter serves servers and users without sharded channels,
--- and the scripts of earlier releases.
+-- the slot of its lock. The waiter subscribes to it twice: as a sharded channel, whose messages
+-- stay in the shard, and as a classic one. The classic one is for servers and users without sharded
+-- channels, and for scripts of older versions of tenure.
 local function is_sharded(channel)
   return string.sub(channel, 8, 8) == '{'
 end
@@ -35,7 +35,7 @@ local function notify(channel, message)
   return is_heard(channel) and publish(channel, message)
 end
 
--- Notifies all waiters for a lock on several servers of its release.
+-- Tells all waiters of a quorum lock that it was released.
 local function notify_all()
   notify('tenure:free:' .. KEYS[LOCK], 'f')
 end

@@ -1,4 +1,5 @@
--- Replaces lib/messages for services that refuse scripts which send any. Waiters poll there.
+-- Replaces lib/messages for services that refuse scripts which publish messages. Waiters poll there
+-- instead.
 
 local function is_heard() return false end
 local function publish() return false end

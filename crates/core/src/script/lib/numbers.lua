@@ -41,16 +41,16 @@ local function next_number(proposal)
   return digits(number)
 end
 
--- Returns the TTL of a fence key. Its retention begins when the lock has ended, and when the clock
--- has passed its fencing token.
+-- Returns the TTL for a fence key. The retention starts only once the lock has expired and the
+-- clock has passed the fencing token, read as a time.
 local function number_ttl(number, ttl, retention)
   local ahead_ms = math.ceil((number - wall_us()) / 1000)
   return math.max(tonumber(ttl), ahead_ms) + retention
 end
 
--- Grants the lock. The fence key is written first, so that a refusal leaves no lock behind. Returns
--- false if a lock that `was_free` is not free any more, which happens only where scripts are not
--- atomic.
+-- Grants the lock. The fence key is written first, so that no lock is left behind if the server
+-- refuses that write. With `was_free`, it returns false if another client has taken the lock
+-- meanwhile, which happens only on servers whose scripts are not atomic.
 local function grant(token, ttl, retention, number, was_free)
   redis.call('SET', KEYS[FENCE], number, 'PX', digits(number_ttl(number, ttl, retention)))
   if was_free then return redis.call('SET', KEYS[LOCK], token, 'NX', 'PX', ttl) end

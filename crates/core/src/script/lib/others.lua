@@ -1,10 +1,10 @@
--- Turns of other libraries. Their clients poll, so they never get a lock that passes from waiter to
--- waiter. The member OTHERS keeps a position in the queue for them. When it is first, the lock
--- stays free for a moment.
+-- Turns of other libraries: short periods in which the lock is left free for them. Their clients
+-- poll, so they would never get a lock that passes from waiter to waiter. The member OTHERS holds
+-- their place in the queue, and a turn begins when it is first.
 --
--- `others` is the caller's setting: 'yes' if they use this lock, 'no' if they do not, and nil if
--- that is unknown. The functions use pcall because a migrating slot refuses commands on a queue
--- that has been emptied, which needs no turn anyway.
+-- `others` is the caller's setting: 'yes' if other libraries use this lock, 'no' if they do not,
+-- and nil if that is unknown. The functions use pcall because a migrating slot refuses commands on
+-- an emptied queue. That failure is harmless: without waiters, the lock becomes free anyway.
 require 'lib/time'
 require 'lib/watch'
 
@@ -17,8 +17,9 @@ local function as_ticket(time_us)
   return digits(math.min(time_us, TOMBSTONES - 1))
 end
 
--- Plans a turn of other libraries after a hand-over, unless one is planned. The plan is dropped
--- when the queue empties, so only a lock that stays busy until the turn is left free.
+-- After a hand-over, schedules a time at which the lock is left free for other libraries, unless
+-- one is scheduled. It is cancelled when the queue empties, so it takes effect only if the lock
+-- stays busy until then.
 local function plan_first_turn(others, now_us)
   if others == 'no' then return end
   local rest_us = others == 'yes' and MIN_REST_US or UNSEEN_REST_US
@@ -27,8 +28,9 @@ local function plan_first_turn(others, now_us)
   end
 end
 
--- Plans the next turn of other libraries, after a turn in which no waiter saw them take the lock.
--- The more recently they were seen, the sooner it comes. After a minute they are forgotten.
+-- Schedules when the lock is next left free for other libraries, after no waiter saw them take it
+-- this time. The more recently they were seen holding it, the sooner that is. A sighting older than
+-- a minute is forgotten.
 local function plan_next_turn(others, seen)
   local age_ms = wall_ms() - (tonumber(seen or 0) - TOMBSTONES)
   local rest_us = math.max(MIN_REST_US, math.min(age_ms * 1000, MAX_REST_US))
@@ -39,16 +41,17 @@ local function plan_next_turn(others, seen)
   redis.pcall('ZADD', KEYS[QUEUE], as_ticket(wall_us() + rest_us), OTHERS)
 end
 
--- Begins or continues the turn of other libraries, whose member was first in the queue with this
--- score. Returns how long the lock stays free for them (ms), or nil if it need not stay free.
+-- Leaves the lock free for other libraries, whose placeholder was first in the queue. `score` is
+-- its ticket or, if the free period has already begun, its end. Returns how long the lock stays
+-- free (ms), or nil if it need not stay free.
 local function turn_of_others(others, score, me, was_held)
   if others == 'no' then return end
   local seen = redis.pcall('ZSCORE', KEYS[QUEUE], '!' .. OTHERS)
   if type(seen) == 'table' then return end
   local ends = score
   if score >= FIRST_TICKET then
-    -- A lock that was found free has not kept other libraries out, so they need no turn unless a
-    -- waiter has seen them.
+    -- If the lock was already free, other libraries have had their chance. Then skip their turn,
+    -- unless a waiter has seen one of them hold the lock.
     if not seen and not was_held then return end
     if not name_successor_watch(me, NOBODY, digits(TURN_MS)) then
       redis.pcall('ZREM', KEYS[QUEUE], '!' .. OTHERS)

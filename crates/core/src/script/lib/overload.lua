@@ -1,9 +1,10 @@
--- Whether the lock is overloaded. When waiters time out, the arrival order serves whoever is about
--- to leave, so newcomers then draw a head start. Only the order of waiters depends on this.
+-- Whether the lock is overloaded. When waiters time out, a FIFO queue serves the one that is about
+-- to give up. So under overload, each new waiter is queued as if it had arrived earlier by a random
+-- head start. Only the order of waiters depends on this.
 --
--- A grant is wasted if its caller's time runs out before the release. Several in a row begin an
--- overload, and so does the report of a client whose many callers mostly time out. Three members
--- among the tombstones describe the overload:
+-- A grant is wasted if its caller's time runs out before the release. An overload begins after
+-- several wasted grants in a row, or when a client reports that most of its many callers time out.
+-- Three queue members, with scores in the range of tombstones, describe it:
 --
 --   WASTED    the time of the last wasted grant (ms), whose last digit is their number. A finished
 --             hold removes it.
@@ -16,7 +17,7 @@ require 'lib/queue'
 
 local OVERLOADED = 8
 local MAX_SPREAD_MS = 5000
-local DRAWS_MS = 160000 -- the scripts of earlier releases subtract the same
+local DRAWS_MS = 160000 -- older versions of tenure subtract this same value
 
 -- Returns the time (ms) in the score of WASTED or OVERLOAD, or 0 if the member is missing. It uses
 -- pcall, since no error here may prevent a release.
@@ -29,6 +30,6 @@ end
 local function spread()
   local mark = time_of(OVERLOAD)
   local left = mark - OVERLOADED - wall_ms()
-  -- More than MAX_SPREAD_MS remains only if the clock has stepped back.
+  -- More than MAX_SPREAD_MS remains only if the clock has stepped back, so ignore such an overload.
   if mark % 10 == OVERLOADED and left > 0 and left <= MAX_SPREAD_MS then return left end
 end

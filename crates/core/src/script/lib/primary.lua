@@ -6,9 +6,9 @@ local function refusal_of(reply)
   return type(reply) == 'table' and string.find(reply.err, '^[@_%l%d: ]*%-?READONLY') and reply
 end
 
--- The server's refusal if it is not a primary, else false. A replica runs a script that writes
--- nothing without an error, but it must not report a lock as free. So the script attempts a write
--- that changes nothing, at one of the lock's keys.
+-- Returns the server's READONLY error if it is not a primary, else false. A replica runs read-only
+-- scripts without complaint, but must not report a lock as free. So this tries a write that changes
+-- nothing, on one of the lock's keys.
 local function not_primary(key)
   return refusal_of(redis.pcall('ZREMRANGEBYRANK', KEYS[key], '1', '0'))
 end

@@ -1,19 +1,20 @@
--- A liveness check of the first waiter, for when it cannot enter the group but a share behind it
--- could. The check is called a question.
+-- Checks that the first waiter's process still runs, if that waiter cannot enter the group and
+-- blocks a share that could. This liveness check is called a question.
 --
--- A group may hold the lock forever, so no hand-over would expose a stopped waiter. The first
--- waiter is told to ask again instead, and a mark in the queue records when. The waiter is skipped
--- if it has not asked after a second, or after the TTL in its entry if that is less.
+-- A frozen waiter is normally detected when it lets a hand-over expire, but a group may hold the
+-- lock forever. So the first waiter is told to ask again, and a queue member (the mark) records
+-- when. The waiter is skipped if it has not asked after a second, or after the TTL in its entry if
+-- that is less.
 --
--- The check raises the waiter's score by one, and the mark names that score. Any acquisition
--- restores the waiter's ticket, and so counts as an answer, even from a client of an earlier
--- release that knows no marks.
+-- The check raises the waiter's score by one, and the mark contains that score. The waiter's next
+-- acquisition restores its ticket, so the mark no longer matches. This works even for older
+-- versions of tenure, which know no marks.
 require 'lib/time'
 require 'lib/watch'
 require 'lib/suspect'
 
--- Returns the entry of the first waiter. It skips OTHERS, since the turn of other libraries comes
--- only after the group has ended.
+-- Returns the entry of the first waiter. It skips OTHERS, since the lock can be left free for other
+-- libraries only after the group has ended.
 local function first_entry()
   -- pcall: a value of another type at the queue's key must not prevent a renewal or a release.
   local first = redis.pcall('ZRANGEBYSCORE', KEYS[QUEUE], '-inf', LAST_TICKET, 'LIMIT', '0', '2')
@@ -36,7 +37,7 @@ local function time_to_answer(mark, allowed)
   return asked and asked - TOMBSTONES + allowed - wall_ms()
 end
 
--- Removes the first waiter if it has not answered its liveness check in time, and all other waiters
+-- If the first waiter has not answered its liveness check in time, removes it and the other waiters
 -- of its connection. Returns whether the answer was overdue.
 local function skip_if_silent(entry, me)
   local _, channel, grant_ttl = parse_entry(entry)
@@ -44,7 +45,8 @@ local function skip_if_silent(entry, me)
   local left = time_to_answer(mark, time_allowed(grant_ttl))
   if not left or left > 0 then return false end
   remove_suspect(channel, me)
-  -- This comes last, since it may empty the queue.
+  -- Remove these last: this may empty the queue, after which a migrating slot refuses commands on
+  -- it.
   redis.call('ZREM', KEYS[QUEUE], entry, mark)
   return true
 end
@@ -57,15 +59,17 @@ local function question(entry)
   local allowed = time_allowed(grant_ttl)
   local pending = time_to_answer(question_mark(entry, score), allowed)
     or time_to_answer(question_mark(entry, score + 1), allowed)
-  -- More than `allowed` remains only if the clock has stepped back.
+  -- Keep a check that is still pending. If more than `allowed` remains, the clock has stepped back,
+  -- so start a new one.
   if pending and pending > 0 and pending <= allowed then return digits(pending), false end
 
   local raised = score + 1
   local placed = raised
   local neighbours = redis.call('ZCOUNT', KEYS[QUEUE], digits(score), digits(raised))
   if neighbours > 1 or raised >= TOMBSTONES then
-    -- With a higher score, the waiter might tie with the next one and fall behind it. So lower its
-    -- score instead; this check then counts as answered.
+    -- A check normally raises the waiter's score by one, but here that could put it behind the next
+    -- waiter. So lower the score instead. The mark then does not match the score, so this check
+    -- cannot remove the waiter.
     placed = math.max(0, score - 1)
     raised = placed + 1
   end

@@ -1,7 +1,7 @@
 -- Raising TTLs. `lock` and `fence` are indexes of KEYS.
 
--- Raises the TTL of a lock to at least `ttl`. The write also happens if it changes nothing, so that
--- a replica refuses it, and so that a WAIT behind it has something to wait for.
+-- Raises the TTL of a lock to at least `ttl`. It writes even if nothing changes, so that the script
+-- fails on a replica, and so that a following WAIT has a write to wait for.
 local function raise_lock(lock, ttl)
   -- PEXPIRE's option GT would save this read, but a replica with Redis 6 rejects it.
   local has = redis.call('PTTL', KEYS[lock])

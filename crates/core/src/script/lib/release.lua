@@ -23,13 +23,13 @@ local function agree_on(number, retention)
   redis.pcall('SET', KEYS[FENCE], number, 'PX', digits(ttl))
 end
 
--- Keeps the lock under a token that nobody holds, until its minimum hold is over.
+-- Keeps the lock until its minimum hold is over, under a placeholder token that no client owns.
 local function cool_down(caller)
   -- PEXPIRE comes first, since a server that is out of memory accepts SET only after another write.
   redis.call('PEXPIRE', KEYS[LOCK], caller.cooling_ms)
   redis.call('SET', KEYS[LOCK], caller.cooling, 'PX', caller.cooling_ms)
   raise_fence(FENCE, digits(caller.cooling_ms + caller.retention))
-  -- The next waiter polls when the key expires.
+  -- No release will follow, so tell the next waiter to poll when the key expires.
   name_successor_watch(nil, NOBODY, caller.cooling_ms)
 end
 
@@ -42,8 +42,9 @@ local function release_as_holder(caller)
     served = serve(caller, nil, true)
     if served ~= 'waiter' then redis.call('DEL', KEYS[LOCK]) end
   end
-  -- A quorum has no queue, so all waiters are notified. The undo of an attempt has no fencing token
-  -- and notifies nobody, since waiters would wake each other forever.
+  -- Only a quorum's release carries a fencing token. A quorum has no queue, so notify all waiters.
+  -- The undo of a failed attempt carries none and notifies nobody, or waiters would wake each other
+  -- forever.
   if caller.number and served ~= 'waiter' then notify_all() end
   return {caller.request, 'released', caller.token, served}
 end
@@ -70,10 +71,10 @@ local function release_as_other(caller, value, other_type, tombstone_error)
   return {caller.request, 'held', value}
 end
 
--- Tells the next waiter to poll, after the first waiter has left. The queue relies on the first
--- waiter's polls to notice the end of a minimum hold, or of another library's hold or turn. The
--- next waiter polls when such a poll would have been due, and not at once, so waiters that leave
--- one after the other cause no requests.
+-- After the first waiter has left, tells the next one to take over its polling. No message
+-- announces the end of a minimum hold, of another library's hold, or of a period left free for
+-- other libraries. The poll is delayed by the usual interval, so that waiters which leave in quick
+-- succession cause no requests.
 local function remind_next_waiter(value)
   local after_ms = value and string.sub(value, 33, 33) == '@' and OWN_POLL_MS or FOREIGN_POLL_MS
   local left = redis.call('PTTL', KEYS[LOCK])

@@ -1,11 +1,14 @@
--- The permissions to renew and release a lease. The first script that begins one on a connection
--- checks them; otherwise a missing permission would appear only after the work has begun.
+-- Checks the user's permissions to renew and release a lease. A connection's first script that
+-- begins a lease does this; otherwise a missing permission would appear only after the work has
+-- begun.
 require 'lib/keys'
 
--- Why one of these commands would be refused, or nil. Redis 8 needs the right number of arguments.
+-- Returns why one of these commands would be refused, or nil. `...` are sample arguments, since
+-- Redis 8 also checks their number.
 local function missing(commands, ...)
   for command in string.gmatch(commands, '%a+') do
-    -- Raises an error if the server does not have the command, as after rename-command.
+    -- Use pcall, since the check raises an error for a command that the server lacks, as after
+    -- rename-command.
     local exists, is_permitted = pcall(redis.acl_check_cmd, command, ...)
     if not exists then
       return "ERR unknown command '" .. command .. "'"

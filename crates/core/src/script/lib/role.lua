@@ -1,9 +1,9 @@
--- Checks the role of a server that the client does not know yet. The first scripts of a connection
--- are pipelined behind HELLO. A replica with `replica-read-only no` would carry them out, and keep
--- their keys, since the client sends a replica no undo.
+-- Checks that a new connection's server is not a replica. The first scripts are pipelined behind
+-- HELLO, before the client knows the role. A replica with `replica-read-only no` would run them and
+-- keep their keys, since the client sends no undo to a replica.
 
--- The refusal if this server is a replica, else nil. It is also nil if the user may not call INFO,
--- which the script asks first so that the server logs no denied command.
+-- Returns an error if this server is a replica, else nil. It also returns nil if the user may not
+-- call INFO. That permission is checked first, so that the server logs no denied command.
 local function replica_refusal()
   if redis.acl_check_cmd then
     local exists, is_permitted = pcall(redis.acl_check_cmd, 'info', 'replication')

@@ -2,9 +2,9 @@
 -- answered a liveness check. See lib/watch and lib/question.
 require 'lib/watch'
 
--- Removes the waiters of the channel `suspect`, wherever they stand, so that a stopped process
--- delays the queue only once. Each is told to ask again: if the process runs, their tickets bring
--- them back. `me` is the caller's token, whose entry stays.
+-- Removes all waiters of the channel `suspect`, so that a frozen process delays the queue only
+-- once. Each is told to ask again, so if the process does run, they rejoin at their old positions
+-- with their tickets. `me` is the caller's token, whose entry stays.
 local function remove_suspect(suspect, me)
   if not suspect or suspect == NOBODY or suspect == NO_SUSPECT then return end
   local members = redis.pcall('ZRANGE', KEYS[QUEUE], '0', FAR_WATCH_CANDIDATES - 1)

@@ -10,17 +10,18 @@ local function mark_of(ms, digit)
   return digits(TOMBSTONES + ms - ms % 10 + digit)
 end
 
--- Counts a wasted grant, and returns how many there were since the last finished hold.
+-- Records a wasted grant, whose caller ran out of time before the release. Returns how many there
+-- were in a row, up to WASTED_IN_A_ROW.
 local function count_wasted()
   local count = math.min(time_of(WASTED) % 10 + 1, WASTED_IN_A_ROW)
   redis.pcall('ZADD', KEYS[QUEUE], mark_of(wall_ms(), count), WASTED)
   return count
 end
 
--- Handles a report "COUNT SPREAD_MS", which may begin or prolong an overload. A client with many
--- callers that mostly time out (a crowd) reports the count OVERLOADED. A lower count is that of one
--- caller whose time has run out, and matters only if that caller has the lock. Returns whether a
--- crowd's report has marked the lock as overloaded.
+-- Handles a report "COUNT SPREAD_MS", which may begin or prolong an overload. A COUNT of OVERLOADED
+-- or more means that most of a client's many callers (a crowd) time out. A lower one means that
+-- only this caller timed out, which matters only if it holds the lock. Returns whether a crowd's
+-- report has marked the lock as overloaded.
 local function count_timeouts(report, is_holder)
   local count, spread_ms = string.match(report, '^([1-9]%d*) (%d+)$')
   if not count then return end

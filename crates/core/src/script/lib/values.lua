@@ -1,9 +1,9 @@
 -- Reading the value at a key, which any program may have written. `key` is an index of KEYS.
 
--- Returns the beginning of the string at a key, false without one, or the server's refusal. A value
--- may have 512 MiB. The part that is read is longer than any token, so it never equals one by
--- accident. The offsets are passed as text, since a server takes longer to format numbers than to
--- find the key.
+-- Returns the first 256 bytes of the string at a key, false if the key is missing, or the server's
+-- error. A whole value could have 512 MiB. Every token is shorter than 256 bytes, so a truncated
+-- value never equals one. The offsets are passed as text, since a server takes longer to format
+-- numbers than to find the key.
 local function beginning(key)
   local value = redis.pcall('GETRANGE', KEYS[key], '0', '255')
   if value ~= '' then return value end
@@ -19,7 +19,7 @@ local function read(key)
   if string.sub(value.err, 1, 9) == 'WRONGTYPE' then
     return nil, redis.call('TYPE', KEYS[key]).ok
   end
-  -- Any other refusal becomes the error of the script.
+  -- For any other error, repeat the commands without pcall, so that the script fails with it.
   redis.call('GETRANGE', KEYS[key], 0, 255)
   return redis.call('EXISTS', KEYS[key]) == 1 and ''
 end

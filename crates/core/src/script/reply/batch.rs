@@ -60,7 +60,7 @@ fn listed(op: &Op, position: u64, answer: Answer) -> Option<MemberReply> {
         && let [_, Answer::Bytes(form), Answer::Bytes(error_text)] = fields.as_slice()
         && form == b"error"
     {
-        // Errors escape this text when they are shown.
+        // No escaping is needed here: the error types escape this text when they display it.
         return Some(Err(String::from_utf8_lossy(error_text).into_owned())); // tidy: allow
     }
     read(op, position, answer).ok().map(Ok)

@@ -1,4 +1,4 @@
-//! The fields of a reply, and the grammar of each op.
+//! Parsers for the fields of a script's reply, and for the whole reply of each op.
 
 use std::time::Duration;
 
@@ -208,7 +208,8 @@ impl Fields {
             "gone" => Some(RenewalAnswer::Gone),
             "error" => {
                 let error_text = self.bytes()?;
-                // Errors escape this text when they are shown.
+                // No escaping is needed here: the error types escape this text when they display
+                // it.
                 let error_text = String::from_utf8_lossy(&error_text); // tidy: allow
                 Some(RenewalAnswer::Refused(error_text.into_owned()))
             }
@@ -288,7 +289,8 @@ impl Fields {
         fault(&self.text()?)
     }
 
-    /// Like `fault`, for ops that do not use the queue.
+    /// Like `fault`, but rejects `FenceFault::Queue`, which an op that does not use the queue
+    /// cannot report.
     fn fault_of_fence(&mut self) -> Option<FenceFault> {
         self.fault().filter(|fault| *fault != FenceFault::Queue)
     }
