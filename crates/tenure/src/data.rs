@@ -17,7 +17,8 @@
 //! # }
 //! ```
 //!
-//! Every exclusive guard has `data` too, and so do the [`Leases`](crate::fence::Leases) of a set.
-//! The lock must be on one Redis primary, so test such code with a real server, not `memory://`.
+//! Every exclusive guard has a method `data`, and so do the [`Leases`](crate::fence::Leases) of a
+//! set. The lock must be on one Redis primary, so test such code with a real server, not
+//! `memory://`.
 
 pub use crate::guarded::{BlockingData, Command, Data, FromReply, Reply, ToArgument, cmd};

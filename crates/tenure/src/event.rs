@@ -20,9 +20,9 @@ pub(crate) type Class = std::sync::Arc<str>;
 #[cfg(feature = "metrics")]
 static METRICS_ENABLED: AtomicBool = AtomicBool::new(true);
 
-/// Turns all metrics of this process on or off. Bindings need this switch: they are always built
-/// with the feature `metrics`, and even without a recorder, the facade allocates the labels of each
-/// count.
+/// Turns all metrics of this process on or off. Bindings need this switch, since they are always
+/// built with the feature `metrics`, and that crate allocates the labels of each event even if no
+/// recorder is installed.
 #[cfg(feature = "metrics")]
 pub fn set_metrics_enabled(is_enabled: bool) {
     METRICS_ENABLED.store(is_enabled, Ordering::Relaxed);
@@ -96,8 +96,8 @@ pub(crate) fn granted(class: &Class) {
 #[cfg_attr(not(feature = "metrics"), expect(unused_variables, reason = "it is only counted"))]
 pub(crate) fn refused(class: &Class, reason: ErrorKind) {
     count!("tenure_refused_total", "class" => Class::clone(class), "reason" => reason.name());
-    // Create the series of grants even if there are none. Without it, the alert rules take the
-    // client for an older release, and read the count of acquisitions instead.
+    // Add 0, so that `tenure_granted_total` exists even if nothing was granted. If it is missing,
+    // the alert rules assume an older version of tenure, and use the count of acquisitions instead.
     report!(counter!("tenure_granted_total", "class" => Class::clone(class)).increment(0));
 }
 
@@ -112,7 +112,7 @@ pub(crate) fn held_without_end(key: &LockKey, class: &Class, holder: &Holder) {
 pub(crate) fn indeterminate(key: &LockKey, class: &Class, error: &NodeError, is_repeated: bool) {
     let what = "a server could not determine whether the lock is free";
     if is_repeated || error.is_ineligible() {
-        // A warning about the node was logged already.
+        // Log at debug level, since a warning about this node was logged already.
         tracing::debug!(%key, class = %shown(class), %error, "{what}");
     } else {
         tracing::warn!(%key, class = %shown(class), %error, "{what}");
@@ -224,7 +224,8 @@ pub(crate) fn node_warning(node: &str, warning: NodeWarning, error_text: &str) {
     }
 }
 
-/// Warns that a server is below level A, so it lacks features that a lock can use.
+/// Warns that a server is below `Level::A`, which means that it lacks optional features such as
+/// notifications.
 pub(crate) fn level(node: &str, level: Level) {
     let words = level.lost().unwrap_or_default();
     tracing::warn!(name: "tenure.node.level", node, %level, words, "the server is below level A");

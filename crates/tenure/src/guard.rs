@@ -64,8 +64,8 @@ impl LockGuard {
         self.holding.id()
     }
 
-    /// Takes the lease out of the guard without releasing it, for an engine command that takes it
-    /// over. The caller must keep a handle of the engine.
+    /// Takes the lease out of the guard without releasing it, so that an engine command can take it
+    /// over. This drops the guard's handle of the engine, so the caller must hold another one.
     pub(crate) fn into_holding(self) -> Holding {
         self.holding
     }
@@ -92,9 +92,9 @@ impl LockGuard {
     /// The fencing token of this acquisition. It is larger than that of every earlier acquisition
     /// of this lock.
     ///
-    /// It never changes, even after a loss. Permits and readers hold the lock together, so the
-    /// resource must compare their fencing tokens per [`slot`](Self::slot): one gate for all of
-    /// them would reject live holders.
+    /// It never changes, even after a loss. Permit holders and readers hold the lock together, so
+    /// the resource must keep the largest fencing token separately for each [`slot`](Self::slot).
+    /// With one value for all slots, it would reject valid holders.
     ///
     /// ```
     /// # smol::block_on(async {
@@ -112,8 +112,8 @@ impl LockGuard {
         self.holding.cell().fencing_token()
     }
 
-    /// The first of [`slots`](Self::slots), which is the only one of a single permit or a reader.
-    /// `None` for an exclusive lock.
+    /// The first of [`slots`](Self::slots), or `None` for an exclusive lock. A single permit or a
+    /// reader has only this slot.
     #[must_use]
     pub fn slot(&self) -> Option<u32> {
         self.slots().first().copied()
@@ -121,8 +121,8 @@ impl LockGuard {
 
     /// The slots of a permit or a reader, one for each permit; none for an exclusive lock.
     ///
-    /// They are the lowest that were free, from 0, and no other holder has them at the same time.
-    /// Use them to choose among resources: see [`Semaphore`](crate::Semaphore).
+    /// Slots are numbered from 0, and a holder gets the lowest free ones. No other holder has them
+    /// at the same time. Use them to choose among resources: see [`Semaphore`](crate::Semaphore).
     #[must_use]
     pub fn slots(&self) -> &[u32] {
         self.holding.cell().slots()
@@ -130,14 +130,15 @@ impl LockGuard {
 
     /// How much longer the lease is valid by the local clock, or `None` once it is lost.
     ///
-    /// Counted from before the last successful request was sent, less an allowance for clock drift,
-    /// on a clock that runs while the machine is suspended. Sends nothing.
+    /// The time is counted from just before the last successful request was sent, less the drift
+    /// allowance. The clock keeps running while the machine is suspended. This call sends nothing.
     ///
     /// It never reaches beyond [`LockOptions::max_hold`](crate::LockOptions::max_hold), not even after
     /// an extension.
     ///
-    /// A renewed lease that was waited for may begin with only two thirds of its validity, as it has
-    /// before each renewal. [`LockOptions::min_validity`](crate::LockOptions::min_validity) prevents that.
+    /// After a wait, a lease with automatic renewal may begin with only two thirds of its validity,
+    /// which is what it also has just before each renewal.
+    /// [`LockOptions::min_validity`](crate::LockOptions::min_validity) prevents that.
     ///
     /// ```
     /// # smol::block_on(async {
@@ -162,13 +163,13 @@ impl LockGuard {
     }
 
     /// Resolves when the lease is lost, with the reason. A loss is final, unless
-    /// [`revalidate`](Self::revalidate) proves that the key never ended.
+    /// [`revalidate`](Self::revalidate) finds that the key never expired on the servers.
     ///
-    /// It resolves before the key's TTL can end on the server, by the local clock alone: no server
-    /// needs to answer. If another client deletes or takes the key, it resolves at the next
-    /// renewal, which [`Renewal::Manual`](crate::Renewal::Manual) leaves to the caller. With a
-    /// single server that tracks keys for this client, it resolves within milliseconds once the
-    /// lease has been held for 250 ms, unless its TTL is below 1 s.
+    /// It resolves before the key can expire on the server, and needs only the local clock for
+    /// that. If another client deletes or takes the key, it resolves at the next renewal, which
+    /// [`Renewal::Manual`](crate::Renewal::Manual) leaves to the caller. A single server with key
+    /// tracking reports such a change within milliseconds. That needs a TTL of at least 1 s, and a
+    /// lease that has been held for 250 ms.
     ///
     /// # Cancel safety
     ///
@@ -263,23 +264,23 @@ impl LockGuard {
         self.lease().extend(ttl).await
     }
 
-    /// Asks the servers whether the key existed without a break since the lock was acquired, and if
-    /// it did, restores the lease. It is for a process that was stopped, or suspended with its
-    /// machine, until its lease expired.
+    /// Asks the servers whether the key has existed without a break since the lock was acquired,
+    /// and if so, restores the lease. Use it when the lease expired while the process was frozen,
+    /// or its machine suspended.
     ///
     /// `Ok` means that a majority of the servers has had the key all the time, so no other client
     /// has held the lock. The lease is then valid again for a whole TTL, less the drift, from
     /// before the servers were asked, and is renewed as before. Earlier calls of
     /// [`lost`](Self::lost) have resolved; a new call waits for the next loss.
     ///
-    /// Only [`LossReason::Expired`] and [`LossReason::Paused`] can be undone. `Ok` proves nothing
-    /// about the time after it: the process may be stopped again before its next write, so the
-    /// resource must still check [`fencing_token`](Self::fencing_token).
+    /// Only [`LossReason::Expired`] and [`LossReason::Paused`] can be undone. `Ok` says nothing
+    /// about the future: the process may be frozen again before its next write, so the resource
+    /// must still check [`fencing_token`](Self::fencing_token).
     ///
     /// # Errors
     ///
-    /// [`RevalidateError::NotHeld`] if a majority does not have the key, or has a new one. The
-    /// same, without a request, if the lease was not lost by time, or
+    /// [`RevalidateError::NotHeld`] if a majority does not have the key, or has a new one. It is
+    /// also returned, without asking the servers, if the loss cannot be undone or
     /// [`LockOptions::max_hold`](crate::LockOptions::max_hold) is over.
     /// [`RevalidateError::Unconfirmed`] if too few servers answered; the lease stays as it was.
     ///
@@ -348,7 +349,8 @@ impl LockGuard {
         }
     }
 
-    /// Stops renewing and leaves the key to its TTL, or to the owner of the token.
+    /// Stops renewing the lease without releasing it, and returns its lock token. The key stays
+    /// until its TTL ends, or until somebody with the token releases it.
     ///
     /// [`Lock::resume`](crate::Lock::resume) resumes the lease, in another process too.
     ///
@@ -528,8 +530,9 @@ impl Lease {
         result.unwrap_or_else(|| Err(RevalidateError::EngineStopped { key: self.key().clone() }))
     }
 
-    /// Makes the release report that the holder's time ran out, as after a dropped
-    /// [`Lock::run`](crate::Lock::run). For the bindings of this workspace.
+    /// Records that the work was cancelled, as dropping the future of
+    /// [`Lock::run`](crate::Lock::run) does. The release then reports that the holder ran out of
+    /// time. For the bindings of this workspace.
     #[doc(hidden)]
     pub fn record_cancelled_work(&self) {
         self.cell.record_cancelled_work();

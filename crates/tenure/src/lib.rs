@@ -1,5 +1,5 @@
-//! A distributed lock for Redis and Valkey: fencing tokens, a loss signal in time, nothing left
-//! behind.
+//! A distributed lock for Redis and Valkey. It has fencing tokens, tells the holder of a loss in
+//! time, and leaves nothing behind.
 //!
 //! ```no_run
 //! # async fn example() -> anyhow::Result<()> {
@@ -46,18 +46,19 @@
 //! | at most N holders | [`Client::semaphore`] | [`Semaphore`] |
 //! | many readers or one writer | [`Client::rw_lock`] | [`RwLock`] |
 //! | several keys, without deadlock | [`Client::lock_all`] | [`LockSet`] |
-//! | work on one of many replicas | [`Client::election`] | [`Election`] |
+//! | work on one of many instances | [`Client::election`] | [`Election`] |
 //! | acquiring a lock again while it is held | [`Owner::new`] | [`Owner`] |
 //! | a job once per period, on one of many hosts | [`Lock::once`] | [`job::Period`] |
 //! | many orders in one hold (async only) | [`Batcher::pair`] | [`Batcher`] |
 //! | separate keys for each tenant | [`Client::with_prefix`] | [`Client`] |
 //!
-//! Several servers that vote have no permits and no readers, and offer the rest.
+//! A quorum of several servers supports all of these except semaphores and the readers of a
+//! read-write lock.
 //!
 //! ## A worker pool with permits
 //!
-//! A permit is a [`Lock`]. Its [slot](Lease::slot) is `Some` number below the limit that no other
-//! holder has.
+//! A permit is a [`Lock`]. Its lease has a [slot](Lease::slot): a number below the limit, which no
+//! other holder has at the same time.
 //!
 //! ```
 //! # async fn render(_: u32, _: Option<u32>) -> std::io::Result<()> { Ok(()) }
@@ -83,10 +84,10 @@
 //!
 //! ## A leader with state
 //!
-//! [`Election::run_fallible`] calls the work anew in each term of this process, and drops its future
-//! when the term is lost. The closure's state outlives the terms, but a step that was interrupted
-//! runs again. When the work returns or fails, the leader resigns. The first argument is a text for
-//! others, such as the leader's address.
+//! [`Election::run_fallible`] calls the work each time that this process becomes the leader, and
+//! drops its future when the leadership is lost. The closure keeps its state between these terms,
+//! but a step that was interrupted runs again. When the work returns or fails, the leader resigns.
+//! The first argument is a text that other processes can read, such as the leader's address.
 //!
 //! ```
 //! # async fn dispatch(_: u32, _: tenure::FencingToken) -> std::io::Result<()> { Ok(()) }
@@ -109,7 +110,7 @@
 //! # }
 //! ```
 //!
-//! Others follow the leaders with an [`Observer`]:
+//! Other processes can watch who the leader is with an [`Observer`]:
 //!
 //! ```no_run
 //! # async fn example(client: tenure::Client) -> anyhow::Result<()> {
@@ -260,7 +261,8 @@ mod event;
 pub mod fence;
 mod fence_gate;
 mod guard;
-// For the bindings of this workspace; `fence` has what users need of it.
+// Public only for the bindings of this workspace. Users find what they need of it in `data` and
+// `fence`.
 #[doc(hidden)]
 pub mod guarded;
 pub mod inspect;
@@ -293,8 +295,8 @@ pub use lock::{
 };
 pub use tenure_core::{FencingToken, Token};
 
-// Programs written for earlier releases use these names at the crate root. The documentation shows
-// each in its module only.
+// Programs written for earlier versions of tenure use these names at the crate root. They are
+// hidden, so that the documentation shows each only in its own module.
 #[doc(hidden)]
 #[expect(deprecated, reason = "released programs name it")]
 pub use fence::FENCED_SET;

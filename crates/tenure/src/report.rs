@@ -21,10 +21,11 @@ pub struct NodeReport {
     pub node: String,
     /// Whether it is an embedded store, not a server.
     pub is_store: bool,
-    /// Whether it is one shard of a cluster, for whose locks no other server stands in. Only
+    /// Whether it is one shard of a cluster, so that no other shard can grant its locks. Only
     /// [`Lock::try_primaries`](crate::Lock::try_primaries) tells shards apart.
     pub is_shard: bool,
-    /// Whether this call opened the server: see [`Client::open_new`](crate::Client::open_new).
+    /// Whether this call declared the server new, so that it grants locks at once: see
+    /// [`Client::open_new`](crate::Client::open_new).
     pub is_opened: bool,
     /// Why the server would grant no locks; `None` if it would.
     pub trouble: Option<NodeError>,
@@ -56,9 +57,9 @@ impl NodeReport {
     }
 }
 
-/// What a server offers to the locks of this user. The client finds it by trying, whatever the
-/// server's version. Exclusion, fencing tokens and the report of an expired lease are the same at
-/// every level.
+/// Which optional features a server offers to this user. The client finds out by trying them, and
+/// not from the server's version. Exclusion, fencing tokens and the report of an expired lease are
+/// the same at every level.
 ///
 /// ```
 /// # let client = tenure::blocking::Client::connect("memory://")?;
@@ -70,9 +71,9 @@ impl NodeReport {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum Level {
-    /// Everything.
+    /// The server notifies waiters, and reports changed keys.
     A,
-    /// No report of changed keys.
+    /// The server notifies waiters, but does not report changed keys.
     B,
     /// No notifications, so waiters poll.
     C,

@@ -1,7 +1,7 @@
 //! Sends the events of one client to a `tracing` subscriber of its own.
 //!
-//! Without one, nothing is set for a thread. So the global subscriber applies, even if the program
-//! installs it after it has created its client.
+//! If a client has no subscriber of its own, none is set for its threads. So the global subscriber
+//! applies, even if the program installs it after creating the client.
 
 use std::cell::RefCell;
 

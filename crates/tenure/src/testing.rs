@@ -84,8 +84,8 @@ pub fn refuse(client: &impl AsRef<Client>, kind: NodeErrorKind) {
     set(client, Some(Fault::Refused(kind)));
 }
 
-/// Ends [`stall`] and [`refuse`]. Requests that went unanswered stay so; the client repeats what it
-/// must.
+/// Ends [`stall`] and [`refuse`]. Stalled requests are never answered, but the client repeats those
+/// that it still needs.
 pub fn restore(client: &impl AsRef<Client>) {
     set(client, None);
 }

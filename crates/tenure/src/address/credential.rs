@@ -1,4 +1,4 @@
-//! A user name or a password, as an address has it: itself, or the file that contains it.
+//! A user name or password of an address, given either directly or as the path of a file.
 
 use std::sync::Arc;
 

@@ -79,8 +79,8 @@ where
 
 /// How to log in to a server.
 pub(crate) struct Login {
-    /// The credentials of the next login; `None` until the source has answered, and after a refusal
-    /// by the server.
+    /// The credentials of the next login. It is `None` until `source` has supplied some, and again
+    /// after the server has refused them.
     current: Mutex<Option<Arc<Credentials>>>,
     /// Where new credentials come from; `None` if they never change.
     source: Option<Arc<dyn CredentialSource>>,

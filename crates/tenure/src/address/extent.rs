@@ -1,8 +1,8 @@
-//! How much of a file is read.
+//! Limits how much of a file is read.
 
 use std::io::{self, BufRead as _, BufReader, Read};
 
-/// The part of a file that matters.
+/// The part of a file to read.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Extent {
     FirstLine,
@@ -24,7 +24,8 @@ impl Extent {
         let mut file = file.take(max_kib * 1024 + 1);
         let mut bytes = Vec::new();
         match self {
-            // Byte by byte, so that the rest of a pipe stays for its next reader.
+            // Read one byte at a time, so that nothing after the first line is consumed from a
+            // pipe.
             Self::FirstLine => BufReader::with_capacity(1, &mut file).read_until(b'\n', &mut bytes),
             #[cfg(feature = "tls")]
             Self::Whole => file.read_to_end(&mut bytes),

@@ -77,7 +77,7 @@ impl NamedFile {
         bytes.map_err(|error| format!("{} cannot be read: {error}", self.name))
     }
 
-    /// Whether the next reading may have another result.
+    /// Whether another call of `read` may return different bytes.
     pub(super) fn may_change(&self) -> bool {
         matches!(self.content, Content::InFile { .. })
     }

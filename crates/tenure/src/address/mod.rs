@@ -1,9 +1,10 @@
 //! Parses the addresses of servers as users write them.
 //!
-//! Errors do not repeat the parts of an address. If a password contains a raw `?`, `#`, `/` or `@`,
-//! or if `@host` is missing after it, a part of it looks like a port, a database or a setting. So
-//! errors name the kind of part, and the position of the address in a list. The exceptions are the
-//! path of a file, and the name of an unknown setting that follows a valid host.
+//! Errors do not quote the parts of an address, since any part may be a piece of a password. If a
+//! password contains a raw `?`, `#`, `/` or `@`, or if `@host` is missing after it, a piece of it
+//! looks like a port, a database or a setting. So an error names only the kind of part, and the
+//! position of the address in a list. It may still quote the path of a file, and the name of an
+//! unknown setting that follows a valid host.
 
 mod absolute;
 mod credential;
@@ -83,7 +84,8 @@ pub(crate) struct ServerAddress {
     pub(crate) origin: Option<Origin>,
     pub(crate) login: Option<Arc<Login>>,
     pub(crate) database: u32,
-    /// Whether the server keeps its keys over a restart, as the user says.
+    /// Whether the user has declared, with `durable=yes`, that the server keeps its keys over a
+    /// restart.
     pub(crate) durable: bool,
     /// Whether the requests of several callers may share a script.
     pub(crate) batches: bool,
@@ -94,7 +96,7 @@ pub(crate) struct ServerAddress {
     pub(crate) warnings: Vec<String>,
 }
 
-/// Settings of a program for all servers of a client, in addition to their addresses.
+/// The settings that a program applies to all servers of a client, in addition to their addresses.
 #[derive(Clone, Default)]
 pub(crate) struct ServerSettings {
     /// The program's own TLS configuration; `None` if each address configures TLS itself.
@@ -109,7 +111,7 @@ pub(crate) struct ServerSettings {
     pub(crate) password: Option<String>,
     /// The login of the sentinels.
     pub(crate) sentinel_credentials: Option<Credentials>,
-    /// The password of the servers whose addresses contain none.
+    /// The path of the password file for the servers whose addresses contain no password.
     pub(crate) password_file: Option<String>,
     /// The source of credentials for the servers whose addresses contain none.
     pub(crate) credentials: Option<Arc<dyn CredentialSource>>,
@@ -125,15 +127,15 @@ pub(crate) enum Endpoint {
 }
 
 impl ServerAddress {
-    /// Whether it has this host and port.
+    /// Whether this address has the host and port of `server`.
     pub(crate) fn is_at(&self, server: &HostPort) -> bool {
         matches!(&self.place, Endpoint::Tcp { host, port }
             if host == server.host() && *port == server.port())
     }
 
     /// Returns the address of one server in this address's topology, with the same login, database
-    /// and TLS. `announced_by` is the node or sentinel that has named the server, unless the
-    /// address lists it.
+    /// and TLS. `announced_by` is the node or sentinel that has reported `server`, if the caller
+    /// knows one.
     pub(crate) fn at(&self, server: &HostPort, announced_by: Option<Arc<str>>) -> Self {
         Self {
             place: Endpoint::Tcp { host: server.host().to_owned(), port: server.port() },
@@ -235,7 +237,8 @@ impl fmt::Debug for Address {
 ///
 /// # Errors
 ///
-/// The error of the first invalid address. Also if two are the same, since no server has two votes.
+/// Returns the error of the first invalid address. Also fails if an address is listed twice, since
+/// a server must not have two votes.
 pub(crate) fn list(text: &str, common: &ServerSettings) -> Result<Vec<Address>, ConfigError> {
     let mut addresses: Vec<Address> = Vec::new();
     let parts = split(text);
@@ -284,7 +287,8 @@ pub(crate) fn list(text: &str, common: &ServerSettings) -> Result<Vec<Address>, 
     Ok(addresses)
 }
 
-/// The name of the first address that is not a server.
+/// Returns the name of the first address that is not a server, but a table in memory or an embedded
+/// store.
 pub(crate) fn first_table(addresses: &[Address]) -> Option<Arc<str>> {
     let table = addresses.iter().find(|address| !matches!(address, Address::Server(_)))?;
     Some(table.to_string().into())
@@ -362,7 +366,8 @@ impl Address {
         if let Self::Server(server) = self { server.database } else { 0 }
     }
 
-    /// Whether the server keeps its keys over a restart, as the user says.
+    /// Whether the user has declared, with `durable=yes`, that the server keeps its keys over a
+    /// restart.
     pub(crate) fn is_durable(&self) -> bool {
         matches!(self, Self::Server(server) if server.durable)
     }
@@ -433,8 +438,8 @@ fn store_at(path: &str) -> Result<Address, String> {
     if !path.starts_with('/') {
         return Err("the store needs an absolute path: `file:///var/lib/app/locks.db`".into());
     }
-    // Refuse settings. As a part of the file's name, one would lead to a different store, whose
-    // locks do not exclude the intended store's holders.
+    // Refuse `?name=value`. It would become a part of the file's name, so the client would open a
+    // different store, and would not exclude the holders in the intended one.
     if path.split_once('?').is_some_and(|(_, query)| query.contains('=')) {
         return Err("the embedded store has no settings; write %3F for a ? in its name".into());
     }

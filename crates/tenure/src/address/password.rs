@@ -17,8 +17,8 @@ impl Secret {
         &self.0
     }
 
-    /// Removes the password from a text, in upper or lower case, and as servers and programs quote
-    /// it.
+    /// Replaces the password in a text with `***`, ignoring ASCII case. Also replaces the escaped
+    /// forms in which servers and programs may quote it.
     pub(super) fn blot_out(&self, text: &str) -> String {
         let forms = [
             self.0.clone(),
@@ -90,8 +90,8 @@ impl fmt::Debug for Secret {
     }
 }
 
-/// Reads the first line of a file, since editors add a newline that is not part of the password.
-/// Some also begin the file with a byte order mark.
+/// Reads a password from the first line of a file. Strips the newline and the byte order mark that
+/// editors may add.
 pub(super) fn of_file(file: &NamedFile) -> Result<Secret, String> {
     let name = file.name();
     let bytes = file.read()?;

@@ -27,14 +27,15 @@ struct Pipe {
 }
 
 impl Pipes {
-    /// What was read from this absolute path.
+    /// Returns the bytes that were read earlier from this absolute path, if any.
     pub(super) fn read_before(&self, path: &Path, extent: Extent) -> Option<Vec<u8>> {
         let pipes = self.lock();
         let pipe = pipes.iter().find(|pipe| pipe.path == path && pipe.extent == extent)?;
         Some(pipe.bytes.clone())
     }
 
-    /// Calls `read`, unless the pipe was read by another path, and keeps the result.
+    /// Returns the content of a pipe, and caches it under `path`. Calls `read` only if the same
+    /// pipe has not been read under another path.
     pub(super) fn read_once(
         &self,
         path: &Path,
@@ -60,11 +61,11 @@ impl Pipes {
         Ok(bytes)
     }
 
-    /// The path at which another process finds what this absolute path had.
+    /// Returns a path from which another process can read the same content as was read from `path`.
     ///
-    /// The original path of a pipe that was read would block that process, or name an unrelated
-    /// descriptor of its own. So the result is the path of a copy, or else `/dev/null`, which that
-    /// process refuses.
+    /// A pipe that was read is empty, so its original path would block the other process, or name
+    /// an unrelated descriptor there. For such a pipe, return the path of a copy. If no copy can be
+    /// made, return `/dev/null`, which the other process refuses.
     pub(super) fn path_for_others(&self, path: PathBuf) -> PathBuf {
         let mut pipes = self.lock();
         let Some(pipe) = pipes.iter_mut().find(|pipe| pipe.path == path) else { return path };

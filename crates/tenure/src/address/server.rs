@@ -18,7 +18,7 @@ use super::{
 /// What the hosts in an address are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Hosts {
-    /// There is no host, but the path of a Unix socket.
+    /// The address has the path of a Unix socket instead of a host.
     None,
     One,
     Cluster,
@@ -72,7 +72,8 @@ fn plain(rest: &str) -> Result<(&str, Settings<'_>), String> {
 
 fn with_settings(rest: &str) -> Result<(&str, Settings<'_>), String> {
     let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
-    // A file's path may contain an `@`, as the credentials of a templated systemd unit do.
+    // An `@` after the `?` suggests that the `?` is part of a password, so refuse it. Allow it in a
+    // file's path, since the credentials of a templated systemd unit have one there.
     let is_stray = |(name, value): (&str, &str)| {
         name.contains('@') || value.contains('@') && !names_file(name)
     };
@@ -98,7 +99,7 @@ fn server(
     common: &ServerSettings,
     hosts: Hosts,
 ) -> Result<ServerAddress, String> {
-    // A password may contain a raw `@`, so the last one counts.
+    // A password may contain a raw `@`, so split at the last one.
     let (login, place) = rest.rsplit_once('@').unwrap_or(("", rest));
     let mut warnings = Vec::new();
     let (place, topology, path) = if hosts == Hosts::None {
@@ -152,7 +153,8 @@ fn server(
     })
 }
 
-/// How to log in: as the address says, or else as the program says for all servers.
+/// Builds the login from the address. What the address omits comes from `common`, the program's
+/// settings for all servers.
 fn login_of(
     text: &str,
     settings: &Settings<'_>,
@@ -196,8 +198,8 @@ fn login_of(
     }
 }
 
-/// Returns the user name or password, from before the `@` or from the setting `name`. Fails if the
-/// two differ.
+/// Returns the user name or password, which may stand before the `@` or in the setting `name`.
+/// Fails if both are given and differ.
 fn one_of<'a>(
     name: &str,
     before_host: Option<&'a str>,
@@ -211,8 +213,8 @@ fn one_of<'a>(
     }
 }
 
-/// Returns the user name or password: the address's, decoded, or the one that the program has set
-/// for all servers. Fails if the two differ.
+/// Returns the user name or password that the program has set for all servers, or else the decoded
+/// one from the address. Fails if both are given and differ.
 fn or_of_program(
     name: &str,
     of_address: Option<&str>,
@@ -337,7 +339,7 @@ fn socket(place: &str) -> Result<Endpoint, String> {
     Ok(Endpoint::Unix(decode(place)?.into()))
 }
 
-/// Reads what follows the `/` after the hosts.
+/// Parses the database number from the path after the hosts. Returns `None` for an empty path.
 fn database_in(path: &str) -> Result<Option<u32>, String> {
     if path.contains('#') {
         return Err(format!("a `#` after the host; the only fragment is `#insecure`; {ENCODE}"));

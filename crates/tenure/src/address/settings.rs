@@ -16,8 +16,9 @@ impl<'a> Settings<'a> {
         let mut settings = Self(Vec::new());
         for (given, value) in pairs(query) {
             let Some(name) = all().find(|known| *known == given) else {
-                // After the setting `password`, an unknown name may be the rest of a password with
-                // a raw `&`.
+                // Show the unknown name only if it cannot be part of a password. After the setting
+                // `password`, for example, it may be the rest of a password that contains a raw
+                // `&`.
                 let is_no_secret = follows_place
                     && settings.get("password").is_none()
                     && looks_like_setting(given, value);
@@ -51,7 +52,7 @@ fn looks_like_setting(name: &str, value: &str) -> bool {
     is_word && (1..=MAX_NAME).contains(&name.len()) && !value.trim_matches('=').is_empty()
 }
 
-/// The longest name that counts as a setting's. No client has a longer one.
+/// The greatest length of a name that is taken for a setting. No Redis client has a longer one.
 const MAX_NAME: usize = 40;
 
 fn unknown(name: Option<&str>) -> String {
@@ -68,12 +69,13 @@ fn unknown(name: Option<&str>) -> String {
     }
 }
 
-/// The error for a setting of TLS in an address without TLS, whose user expects encryption.
+/// Returns the error for a TLS setting in an address without TLS. Such a setting is refused because
+/// the user evidently expects encryption.
 pub(super) fn needs_tls(name: &str) -> String {
     format!("`{name}` is a setting of TLS: write `rediss://` or leave it out")
 }
 
-/// The names of our settings.
+/// The names of all settings that tenure knows.
 pub(super) fn all() -> impl Iterator<Item = &'static str> {
     OF_SERVER.into_iter().chain(OF_SENTINELS).chain(OF_TLS)
 }

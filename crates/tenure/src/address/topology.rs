@@ -1,4 +1,5 @@
-//! Addresses that stand for several servers, of which one at a time has a lock.
+//! Addresses of a cluster or of sentinels. Each stands for several servers, but a given lock is on
+//! only one of them at a time.
 
 use std::{fmt, sync::Arc};
 
@@ -7,7 +8,7 @@ use tenure_core::{Shown, topology::HostPort};
 use super::{Login, ServerAddress, settings::ENCODE};
 use crate::error::ConfigError;
 
-/// What an address leads to.
+/// Whether an address names a single server, a cluster or sentinels.
 pub(crate) enum Topology {
     /// One server, which may turn out to be a node of a cluster.
     Single,
@@ -31,7 +32,8 @@ pub(crate) struct Origin {
     /// The name of the address that the user has written.
     pub(crate) name: Arc<str>,
     pub(crate) source: Source,
-    /// The node or sentinel that has announced it; `None` if the user has listed it.
+    /// The node or sentinel that has reported this server; `None` if none is recorded, as for a
+    /// server that the user has listed.
     pub(crate) announced_by: Option<Arc<str>>,
 }
 
@@ -43,8 +45,8 @@ pub(crate) enum Source {
 }
 
 impl Topology {
-    /// Returns who names the primaries in this topology. A single server names other servers only
-    /// if it is a node of a cluster.
+    /// Returns who says which servers are primaries. `Single` gives `Cluster`, since a single
+    /// server refers the client to other servers only if it is a node of a cluster.
     pub(super) const fn source(&self) -> Source {
         match self {
             Self::Single | Self::Cluster(_) => Source::Cluster,
@@ -84,14 +86,15 @@ pub(super) fn may_vote(server: &ServerAddress) -> Result<(), ConfigError> {
     Err(ConfigError::Address { reason: reason.into() })
 }
 
-/// Adds tenure's syntax to the error of an address that other clients would take for sentinels, a
-/// cluster or a connection string.
+/// Adds a hint with tenure's syntax to an address error, if `text` looks like another client's way
+/// to write sentinels, a cluster or a connection string.
 pub(super) fn with_form(error: ConfigError, text: &str) -> ConfigError {
     let ConfigError::Address { reason } = error else { return error };
     let text = text.to_ascii_lowercase();
     let mentions = |words: &[&str]| words.iter().any(|word| text.contains(word));
     if mentions(&[",password=", ",ssl=", ",abortconnect="]) {
-        // The parser has taken its options for hosts, so its reason would mislead.
+        // This is a connection string, whose comma-separated options the parser has mistaken for
+        // hosts. The parser's error would mislead, so replace it.
         let reason = format!(
             "this is a connection string of Azure or StackExchange.Redis; write \
              `rediss://:password@host:port`, or `redis://` if it has no `ssl=True`; {ENCODE}"

@@ -35,9 +35,9 @@ const DEFAULT_MAX_SIZE: usize = 100;
 
 /// Lets one hold of a lock serve all orders that wait for it in this process.
 ///
-/// `K` selects the lock, `V` is an order, and `R` is its result. Orders join a batch until it is
-/// granted or full, so a lone order waits for no others. At its grant, a batch fills its vacant
-/// seats with orders from the other waiting batches of its key.
+/// `K` selects the lock, `V` is an order, and `R` is its result. A batch asks for the lock as soon
+/// as it has one order, and accepts more until it gets the lock or is full. If it then has room, it
+/// takes orders from the key's other waiting batches.
 ///
 /// Clones share their batches. A forked child needs a batcher of its own. In the repository,
 /// `docs/flash-sales.md` has complete recipes.
@@ -68,7 +68,8 @@ const DEFAULT_MAX_SIZE: usize = 100;
 /// ```
 pub struct Batcher<K, V, R> {
     state: Arc<Mutex<State<K, V, R>>>,
-    /// Wakes the worker. It carries no batches, which would pile up if the worker never ran.
+    /// Wakes the worker. The batches stay in `state`, since they would pile up in a channel if the
+    /// worker never ran.
     wake: mpsc::Sender<()>,
     deadline: Arc<dyn Fn() -> BoxFuture<'static, ()> + Send + Sync>,
     max_size: usize,
@@ -123,22 +124,23 @@ impl<K: Clone + Eq + Hash, V, R> Batcher<K, V, R> {
 
     /// Adds an order to the next batch for this key, and returns its result.
     ///
-    /// If that batch already has the ID, the order waits for a later one, where the work must
-    /// recognize the repetition. The wait counts from the first poll of this call, and never ends
-    /// an order that the work has taken. An unconfirmed release does not change the result.
+    /// If that batch already has an order with this ID, the new order waits for a later batch, and
+    /// the work must recognize it as a repeat. The batcher's `wait` starts at the first poll of
+    /// this call, and no longer applies once the work has taken the order. An unconfirmed release
+    /// does not change the result.
     ///
     /// # Errors
     ///
-    /// [`BatchError::Acquire`] has the lock's last error when the wait is over. After
-    /// [`BatchError::Work`] or [`BatchError::NoResult`], the order may have been stored. After the
-    /// other variants, which include all of the kind [`ErrorKind::Busy`], this call was not run,
-    /// though another with its ID may have been.
+    /// When the wait is over, [`BatchError::Acquire`] has the lock's last error. After
+    /// [`BatchError::Work`] or [`BatchError::NoResult`], the order may have been stored. After any
+    /// other variant, including every error of the kind [`ErrorKind::Busy`], the work did not get
+    /// this call's order. It may have got another order with the same ID.
     ///
     /// # Cancel safety
     ///
-    /// Dropping the future withdraws an order that is still waiting. If the work has taken it, its
-    /// outcome is unknown. When its last caller has left, a batch is cancelled as [`Lock::run`]
-    /// is, even during the work.
+    /// Dropping the future withdraws an order that is still waiting. If the work has taken the
+    /// order, the outcome is unknown. When the last caller of a batch has left, the batch is
+    /// cancelled like a dropped [`Lock::run`], even during the work.
     pub async fn submit(&self, key: K, id: &str, mut order: V) -> Result<R, BatchError> {
         if id.is_empty() {
             return Err(BatchError::Config(invalid("the ID", id, "give each order its own")));
@@ -163,8 +165,9 @@ impl<K: Clone + Eq + Hash, V, R> Batcher<K, V, R> {
             };
             let may_rejoin = match error.kind() {
                 Some(ErrorKind::Busy) => true,
-                // An older batch can time out before this call does. But if two batches in a row
-                // are unavailable, the lock is failing without a wait, so more tries would spin.
+                // The batch may be older than this call and time out first, so join another batch.
+                // But give up after two `Unavailable` errors in a row: the lock then fails without
+                // waiting, so more tries would spin.
                 Some(ErrorKind::Unavailable) => {
                     last_error.and_then(|last| last.kind()) != Some(ErrorKind::Unavailable)
                 }
@@ -221,8 +224,9 @@ impl<K: Eq + Hash, V, R> Seat<'_, K, V, R> {
     fn withdraw(&self, has_error: bool) -> Option<Order<V, R>> {
         let mut state = locked(self.state);
         let batch = state.batch_of(self.order)?;
-        // If the caller has no error yet and the worker has begun its batch, await that batch: it
-        // is about to time out too, and only it can tell a busy lock from an outage.
+        // If the caller has no error to report yet and the worker has begun its batch, leave the
+        // order in. The batch is about to time out too, and only its error can tell a busy lock
+        // from an outage.
         if !has_error && batch.abort.is_some() {
             return None;
         }
@@ -310,8 +314,8 @@ impl<K: Clone + Eq + Hash, V, R> Worker<K, V, R> {
             });
             ran.await
         };
-        // An aborted batch has no caller to answer. Its work is dropped inside `caught`, so a panic
-        // in a destructor is caught too.
+        // An aborted batch has no caller to answer, so treat it as `Ok`. Its work is dropped inside
+        // `caught`, so a panic in a destructor is caught too.
         let ran = caught(async { Abortable::new(hold, aborted).await.unwrap_or(Ok(())) }).await;
         let error = match ran {
             Ok(()) | Err(WorkError::Lock(RunError::Release { .. })) => BatchError::NoResult,

@@ -22,7 +22,7 @@ pub(super) struct State<K, V, R> {
     pub(super) batches: BTreeMap<OrderNumber, Batch<K, V, R>>,
     /// Each key's batches that wait for the lock. New orders join the last one.
     open: HashMap<K, BTreeSet<OrderNumber>>,
-    /// The batch of each order whose caller has not left.
+    /// Maps each order to the number of its batch, until the order's caller leaves.
     seats: BTreeMap<OrderNumber, OrderNumber>,
     last_order: OrderNumber,
     max_size: usize,
@@ -53,7 +53,8 @@ impl<K, V, R> State<K, V, R> {
         mem::take(&mut self.batches)
     }
 
-    /// Makes an order one of a batch's waiting orders and callers.
+    /// Adds an order to a batch's waiting orders, and counts its caller as one of the batch's
+    /// callers.
     fn seat(&mut self, batch_number: OrderNumber, number: OrderNumber, order: Order<V, R>) {
         let Some(batch) = self.batches.get_mut(&batch_number) else { return };
         batch.waiting.insert(number, order);
@@ -112,9 +113,10 @@ impl<K: Eq + Hash, V, R> State<K, V, R> {
         emptied
     }
 
-    /// The orders with new IDs that fill a batch: those of the later batches and then those of the
-    /// earlier ones, the nearest first. The oldest orders come last, since their callers may run out
-    /// of time during the work. A cancelled batch gets none.
+    /// Chooses the orders that move from the key's other batches into this one, skipping repeated
+    /// IDs. Later batches give theirs first, then earlier ones, each starting with the nearest
+    /// batch. The oldest orders come last, since their callers may run out of time during the work.
+    /// A cancelled batch gets no orders.
     fn orders_to_move(&self, batch_number: OrderNumber) -> Vec<OrderNumber> {
         let Some(batch) = self.batches.get(&batch_number) else { return Vec::new() };
         let Some(open) = self.open.get(&batch.key) else { return Vec::new() };
@@ -183,7 +185,8 @@ pub(super) struct Order<V, R> {
 }
 
 impl<V, R> Order<V, R> {
-    /// Tells the caller that the work has not got this order.
+    /// Gives the order back to its caller with `error`, which tells the caller that the order was
+    /// not run.
     pub(super) fn refuse(self, error: BatchError) {
         _ = self.reply.send(Answer::NotRun(self.value, error));
     }
@@ -191,7 +194,7 @@ impl<V, R> Order<V, R> {
 
 /// What a batch tells a caller.
 pub(super) enum Answer<V, R> {
-    /// Returns the order, which may join another batch.
+    /// The order was not run. It is given back, so that it can join another batch.
     NotRun(V, BatchError),
     Done(Result<R, BatchError>),
 }

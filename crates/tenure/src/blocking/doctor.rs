@@ -1,4 +1,4 @@
-//! Examines the setup, for threads.
+//! The blocking versions of the methods that diagnose a setup.
 
 use super::{Client, Lock, block_on};
 use crate::{NodeReport, doctor::Report, error::InspectError};

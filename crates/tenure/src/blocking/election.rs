@@ -12,7 +12,7 @@ use crate::{
     lock::{self, flatten_boxed, flatten_typed, resign},
 };
 
-/// Leaders.
+/// Leader election.
 impl Client {
     /// See [`crate::Client::election`].
     #[must_use]
@@ -68,9 +68,9 @@ impl Election {
         block_on(self.0.campaign(value)).map(LockGuard)
     }
 
-    /// Runs the work in each term of this candidate. Unlike [`crate::Election::run`], it cannot
-    /// stop the work: the work must return once [`Lease::ensure_held`] fails. Its output is then
-    /// dropped, and the candidate campaigns again.
+    /// Runs the work each time that this candidate is elected. Unlike [`crate::Election::run`],
+    /// this method cannot stop the work, which must return once [`Lease::ensure_held`] fails. After
+    /// such a loss, the work's output is dropped, and the candidate campaigns again.
     ///
     /// # Errors
     ///
@@ -202,7 +202,8 @@ impl Observer {
     }
 }
 
-/// Each item is a result of [`Observer::next`]. It ends as the stream of [`crate::Observer`] does.
+/// Each item is a result of [`Observer::next`]. The iterator ends when the stream of
+/// [`crate::Observer`] would.
 impl Iterator for Observer {
     type Item = Result<Option<Leader>, InspectError>;
 

@@ -99,7 +99,7 @@ impl PeriodRun {
         self.0.scheduled()
     }
 
-    /// When the call began, by the servers' clocks. This time chose the period.
+    /// When the call began, by the servers' clocks. This time determines the period of the run.
     #[must_use]
     pub fn called(&self) -> SystemTime {
         self.0.called()

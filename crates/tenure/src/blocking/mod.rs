@@ -42,8 +42,8 @@ pub use set::{LockSet, LockSetGuard};
 pub use shares::{RwLock, Semaphore};
 pub use thread_owner::{ThreadGuard, ThreadOwner};
 
-// Existing programs import these from this module. The documentation shows each in its own module
-// only.
+// These re-exports keep existing programs compiling. They are hidden, so that the documentation
+// shows each item only in its own module.
 #[doc(hidden)]
 pub use {
     crate::lock::{Leader, Renewal},

@@ -1,4 +1,4 @@
-//! Re-entry.
+//! Re-entrant locks for threads.
 
 use std::time::Duration;
 
@@ -36,9 +36,9 @@ impl Owner {
         Self::default()
     }
 
-    /// The owner that [`ThreadOwner`](super::ThreadOwner) uses, but with guards that can leave the
-    /// thread. Such a guard still belongs to this owner, so in a thread pool the thread's next
-    /// request enters the lock beside the first.
+    /// Returns the owner that [`ThreadOwner`](super::ThreadOwner) uses, but its guards can move to
+    /// another thread. A moved guard still belongs to this owner. So in a thread pool, the next
+    /// request on this thread re-enters the lock while the first request still holds it.
     ///
     /// # Panics
     ///

@@ -19,7 +19,7 @@ pub(crate) fn block_on<T>(future: impl Future<Output = T>) -> T {
     loop {
         match future.as_mut().poll(&mut cx) {
             Poll::Ready(value) => return value,
-            // `park` may return without a reason. The extra poll does no harm.
+            // `park` may wake spuriously. The extra poll does no harm.
             Poll::Pending => std::thread::park(),
         }
     }

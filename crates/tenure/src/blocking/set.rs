@@ -125,7 +125,8 @@ impl LockSet {
     }
 }
 
-/// Settings. Each setter changes one for every lock of the set, and keeps each lock's others.
+/// Settings. Each setter changes one setting on every lock of the set, and leaves the other
+/// settings as they are.
 impl LockSet {
     /// See [`crate::LockSet::options`].
     #[must_use]

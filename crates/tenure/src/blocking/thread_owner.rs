@@ -1,4 +1,4 @@
-//! Re-entry for a thread, with guards that cannot leave it.
+//! Re-entrant locks that a thread owns, with guards that cannot leave that thread.
 
 use std::{marker::PhantomData, ops::Deref, sync::MutexGuard, time::Duration};
 
@@ -12,12 +12,13 @@ use crate::{
     error::{AcquireError, BoxError, ReleaseError, RunError, WorkError},
 };
 
-/// The [`Owner`] of the calling thread, so that nested calls need not pass one on.
+/// Acquires re-entrant locks with the calling thread as their [`Owner`], so that nested calls need
+/// not pass an owner on.
 ///
-/// Its guards cannot leave the thread. In a thread pool, a request therefore cannot return its
-/// guard and leave the lock open to the thread's next request. Do not keep a guard in a
-/// thread-local value, or across an `await` of tasks that share the thread: they would all be one
-/// owner.
+/// Its guards cannot leave the thread. Otherwise a request in a thread pool could send its guard
+/// away, and the thread's next request would re-enter the lock. Do not keep a guard in a
+/// thread-local value, or across an `await` while other tasks run on the thread: they would all
+/// count as one owner.
 ///
 /// Each function panics in the destructor of a thread-local value, if the thread's owner was
 /// destroyed before that value.

@@ -1,5 +1,5 @@
-//! A cron expression as Debian's cron reads it, with the spellings that Kubernetes adds. It knows
-//! wall-clock times, but no zone.
+//! Parses a cron expression as Debian's cron does, with the spellings that Kubernetes adds. This
+//! module deals in wall-clock times, without a time zone.
 
 use croner::{Cron, Weekday, parser::CronParser};
 use jiff::civil::DateTime;
@@ -7,7 +7,7 @@ use tenure_core::Shown;
 
 use crate::error::ConfigError;
 
-/// A year that has every date.
+/// A leap year, so that 29 February counts as a valid date.
 const LEAP_YEAR: i32 = 2000;
 
 pub(super) const WHOLE: &str = "the cron expression";
@@ -25,14 +25,16 @@ const FIELDS: [(&str, &str); 5] = [
     ),
 ];
 
-/// The first and the last value of each field in Kubernetes, whose week ends with 6.
+/// The first and the last value of each field in Kubernetes, where the day of the week ends at 6,
+/// not 7.
 const RANGES: [(u8, u8); 5] = [(0, 59), (0, 23), (1, 31), (1, 12), (0, 6)];
 
 /// The month, the day of the month and the weekday.
 pub(super) type Day = (u32, u32, Weekday);
 
 pub(super) struct Expression {
-    /// The expression in crontab syntax, which released clients can parse from a job's record.
+    /// The expression in plain crontab syntax, so that older versions of tenure can parse it from a
+    /// job's record.
     text: String,
     cron: Cron,
     has_every_hour: bool,
@@ -59,9 +61,9 @@ impl Expression {
         Ok(Self { text, cron, has_every_hour })
     }
 
-    /// Returns a cron expression for the times at which Kubernetes starts a job with this
-    /// expression. Kubernetes takes `*/2` in a day field for a range, so either day field may
-    /// match, where cron needs both.
+    /// Returns a cron expression for the times at which Kubernetes would start a job with this
+    /// expression. If a day field is `*/2`, cron needs both day fields to match, but Kubernetes
+    /// only one. Writing the step as a range gives cron the same behaviour.
     pub(super) fn text_for_kubernetes(&self) -> String {
         let fields = self.text.split(' ').zip(RANGES).enumerate();
         let fields = fields.map(|(place, (field, (first, last)))| match field.strip_prefix("*/") {
@@ -118,7 +120,8 @@ fn not_five_fields(fields: &[&str]) -> ConfigError {
         parse_fields(five).ok().map(|(text, _)| text)
     };
     let meant = match fields {
-        // Amazon EventBridge ends with a year. Quartz and Spring begin with seconds.
+        // Guess which field is extra: Amazon EventBridge ends with a year, and Quartz and Spring
+        // begin with seconds.
         [_, _, _, _, "?", _] => five_from(0).map(|five| (five, "its year")),
         [_, _, _, _, _, _] => match five_from(1) {
             Some(five) => Some((five, "its seconds")),
@@ -156,8 +159,8 @@ fn parse_fields(given: [&str; 5]) -> Result<(String, Cron), ConfigError> {
         }
     }
     let [_, _, day, _, weekday] = &fields;
-    // A day must match both day fields if one starts with `*`. cron counts `*/2` as a star too, but
-    // croner does not.
+    // In cron, a day must match both day fields if either starts with `*`, even as in `*/2`. The
+    // crate `croner` does not apply that rule to `*/2`, so tell it explicitly.
     let needs_both = day.starts_with('*') || weekday.starts_with('*');
     let text = fields.join(" ");
     match CronParser::builder().dom_and_dow(needs_both).build().parse(&text) {
@@ -178,11 +181,12 @@ fn respelled(field: &str, (first, last): (u8, u8)) -> String {
     items.collect::<Vec<_>>().join(",")
 }
 
-/// Whether cron accepts this field. It is tried alone, since croner's errors name no field.
+/// Whether cron accepts `field` at the position `place`. It is parsed with `*` in all other fields,
+/// since the errors of `croner` do not say which field is wrong.
 fn is_valid(field: &str, place: usize) -> bool {
     let alone: [&str; 5] = std::array::from_fn(|other| if other == place { field } else { "*" });
     let Ok(Cron { pattern }) = CronParser::new().parse(&alone.join(" ")) else { return false };
-    // croner also knows `+`, `#`, `L` and `W`, which no crontab of Debian can contain.
+    // Refuse `+`, `#`, `L` and `W`, which `croner` accepts but Debian's cron does not.
     field.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"*,-/".contains(&byte))
         && !pattern.days.has_modifiers()
         && !pattern.days_of_week.has_modifiers()

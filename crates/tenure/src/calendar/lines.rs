@@ -3,8 +3,8 @@
 use super::expression::{Expression, WHOLE, all_days, refused};
 use crate::error::ConfigError;
 
-/// The longest text of a job's expressions. It is limited because the record of each run contains
-/// it.
+/// The greatest length of a job's expressions together. It is limited because the record of each
+/// run contains their text.
 const MAX_BYTES: usize = 200;
 
 pub(super) struct Lines {
@@ -53,7 +53,8 @@ impl Lines {
         (theirs != *self).then_some(theirs)
     }
 
-    /// For each day and each of its hours, the minutes that match, as bits.
+    /// Returns the matching times of each day in `all_days`, as one bit mask of minutes for each
+    /// hour.
     fn times(&self) -> impl Iterator<Item = [u64; 24]> {
         let of_lines: Vec<_> = self.iter().map(|line| (line, line.times_of_day())).collect();
         all_days().map(move |day| {
@@ -67,8 +68,8 @@ impl Lines {
         })
     }
 
-    /// Whether a line matches all 24 hours. Such a line follows another rule when the clocks
-    /// change.
+    /// Whether any line matches all 24 hours. When daylight saving time changes, such a line runs
+    /// in each hour that really passes, unlike other lines.
     fn has_hourly_line(&self) -> bool {
         self.iter().any(Expression::has_every_hour)
     }

@@ -29,9 +29,9 @@ use crate::error::ConfigError;
 /// `CRON_TZ=Asia/Tokyo` names the zone. A job with several crontab lines has `;` between their
 /// expressions, as in `0 9 * * mon-fri; 30 11 * * sat`.
 ///
-/// A time that daylight saving time skips is scheduled at the moment of the change, and a time that it
-/// repeats is scheduled at its first occurrence. An expression for all 24 hours keeps its pace
-/// instead: it schedules each hour that really passes.
+/// A time that daylight saving time skips is scheduled at the moment of the change. A time that
+/// occurs twice is scheduled only the first time. An expression that matches all 24 hours is the
+/// exception: it is scheduled in each hour that really passes.
 ///
 /// Schedules are equal if they mean the same: `@daily` in `Asia/Calcutta` equals `0 0 * * *` in
 /// `Asia/Kolkata`.
@@ -52,8 +52,9 @@ pub struct Calendar {
 }
 
 impl Calendar {
-    /// The expression in this zone: a name such as `Asia/Kolkata` or `UTC`, or an offset such as
-    /// `+05:30`. The rules of a named zone come from the host's `tzdata`.
+    /// Creates a schedule from a cron expression and a time zone. The zone is a name such as
+    /// `Asia/Kolkata` or `UTC`, or an offset such as `+05:30`. The rules of a named zone come from
+    /// the host's `tzdata`.
     ///
     /// # Errors
     ///
@@ -72,8 +73,9 @@ impl Calendar {
         Ok(Self { lines: Arc::new(lines), zone })
     }
 
-    /// The expression in the zone of its prefix, or else in the host's: that of `CRON_TZ`, else of
-    /// `TZ`, else of `/etc/localtime`, else UTC.
+    /// Creates a schedule in the zone that the expression's prefix names, or else in the host's
+    /// zone. The host's zone comes from the first of `CRON_TZ`, `TZ` and `/etc/localtime` that is
+    /// set, and is UTC by default.
     ///
     /// # Errors
     ///
@@ -88,17 +90,20 @@ impl Calendar {
         Ok(Self { lines: Arc::new(lines), zone })
     }
 
-    /// The schedule by which Kubernetes starts a job with this expression, if it is another one.
+    /// Returns the schedule that Kubernetes would follow for this expression, or `None` if it
+    /// equals this schedule.
     ///
-    /// For cron, `0 0 */2 * mon` means Mondays with an odd date. For Kubernetes it means all Mondays
-    /// and all odd dates, which is `0 0 1-31/2 * mon` for both.
+    /// For cron, `0 0 */2 * mon` means Mondays with an odd date. For Kubernetes it means all
+    /// Mondays and all odd dates. The result is then `0 0 1-31/2 * mon`, which has that meaning in
+    /// both.
     #[must_use]
     pub fn in_kubernetes(&self) -> Option<Self> {
         let lines = Arc::new(self.lines.in_kubernetes()?);
         Some(Self { lines, zone: self.zone.clone() })
     }
 
-    /// Whether this zone is known, and its clocks show the same times as those of the schedule.
+    /// Whether `zone` names a known time zone whose clocks show the same times as this schedule's
+    /// zone.
     pub(crate) fn is_in(&self, zone: &str) -> bool {
         Zone::named(zone).is_ok_and(|zone| zone == self.zone)
     }
@@ -115,17 +120,18 @@ impl Calendar {
         self.zone.name()
     }
 
-    /// The first scheduled time after this one; `None` before 1970 and beyond the year 5000.
+    /// The first scheduled time after `after`; `None` before 1970 and beyond the year 5000.
     #[must_use]
     pub fn next(&self, after: SystemTime) -> Option<SystemTime> {
         self.next_second(unix_second(after)?).and_then(system_time)
     }
 
-    /// The latest scheduled time that is not after this one; `None` if there was none since 1970.
+    /// The latest scheduled time at or before `at`; `None` if there was none since 1970.
     #[must_use]
     pub fn latest(&self, at: SystemTime) -> Option<SystemTime> {
         let at = unix_second(at)?;
-        // A bisection over `next`, so that both directions agree wherever the clocks change.
+        // Find it by a binary search with `next_second`, so that `latest` and `next` agree even
+        // where the clocks change.
         let mut latest = None;
         let mut low = -1;
         let mut high = at;
@@ -145,15 +151,15 @@ impl Calendar {
         latest.and_then(system_time)
     }
 
-    /// This time by the zone's clocks, as in RFC 3339: `2027-03-15T07:30:00-04:00`.
+    /// Formats `time` in this schedule's zone, as in RFC 3339: `2027-03-15T07:30:00-04:00`.
     #[must_use]
     pub fn format(&self, time: SystemTime) -> String {
         let time = Timestamp::try_from(time).unwrap_or(Timestamp::MAX);
         format!("{:.0}", time.display_with_offset(self.zone.offset_at(time)))
     }
 
-    /// Returns the scheduled time that a call at `at` belongs to: the latest one, unless the call
-    /// comes within the tolerance before the next.
+    /// Returns the scheduled time that a call at `at` belongs to. That is the next one if the call
+    /// is early for it by at most the tolerance, and otherwise the latest one.
     pub(crate) fn scheduled_for(&self, at: SystemTime, tolerance: Duration) -> Option<SystemTime> {
         match self.next(at) {
             Some(next) if self.opens_at(next, tolerance) <= at => Some(next),
@@ -161,8 +167,8 @@ impl Calendar {
         }
     }
 
-    /// The first moment that belongs to this scheduled time. It is early by the tolerance, but by
-    /// no more than half the interval since the time before.
+    /// Returns the earliest moment at which a call belongs to `scheduled`. That is `tolerance`
+    /// before it, but at most halfway back to the previous scheduled time.
     pub(crate) fn opens_at(&self, scheduled: SystemTime, tolerance: Duration) -> SystemTime {
         let previous = scheduled.checked_sub(Duration::from_secs(1)).and_then(|at| self.latest(at));
         let interval = scheduled.duration_since(previous.unwrap_or(SystemTime::UNIX_EPOCH));
@@ -195,7 +201,8 @@ impl Calendar {
     /// Returns the first moment, at or after `from`, at which the zone's clocks reach or jump over
     /// a matching time for the first time.
     fn first_reached_from(&self, line: &Expression, from: Timestamp) -> Option<Timestamp> {
-        // If the clocks jump at `from`, the times that they skip are still to come.
+        // Start from the wall-clock time one second earlier, so that times which the clocks skip
+        // exactly at `from` are still found.
         let just_before = Timestamp::from_second(from.as_second() - 1).ok()?;
         let mut wall = self.zone.offset_at(just_before).to_datetime(just_before);
         loop {

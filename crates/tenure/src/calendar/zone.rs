@@ -19,8 +19,8 @@ const COMPARED_UNTIL: Timestamp = Timestamp::constant(2_840_140_800, 0);
 
 const LOCALTIME: &str = "/etc/localtime";
 
-/// The prefixes of the geographic zone names. Other names, such as "Zulu", may be links to a
-/// replaced file.
+/// The prefixes of the geographic zone names. Only these are searched for given rules, since a name
+/// such as "Zulu" may link to a file that was replaced by another zone's.
 const AREAS: [&str; 7] =
     ["Africa/", "America/", "Asia/", "Atlantic/", "Australia/", "Europe/", "Pacific/"];
 
@@ -78,7 +78,8 @@ impl Zone {
         }
     }
 
-    /// The zone in `CRON_TZ`, which cronie reads as the C library reads `TZ`.
+    /// Returns the zone that the value of `CRON_TZ` names. As in cronie, the value has the syntax
+    /// of `TZ`.
     fn of_crontab(value: &OsStr) -> Result<Self, ConfigError> {
         let zone = value.to_str().and_then(|text| {
             let text = text.strip_prefix(':').unwrap_or(text);
@@ -88,8 +89,8 @@ impl Zone {
     }
 
     /// Returns a zone with these rules, under a name that means the same rules on other hosts. The
-    /// name that the host claims may be wrong: a file that is mounted over a container's
-    /// `/etc/localtime` replaces the target of that link, which is still called `Etc/UTC`.
+    /// name `claimed` is used only if it has these rules. It may not: mounting a file over a
+    /// container's `/etc/localtime` overwrites the link's target, which keeps the name `Etc/UTC`.
     pub(super) fn identified(claimed: Option<&str>, rules: TimeZone) -> Option<Self> {
         if let Some(name) = claimed
             && Self::named(name).is_ok_and(|zone| offsets(&zone.rules) == offsets(&rules))
@@ -99,8 +100,8 @@ impl Zone {
         Self::with_offset(&rules).or_else(|| Self::in_database(&rules))
     }
 
-    /// Finds a geographic zone whose clocks follow these rules, preferably one that also has their
-    /// history.
+    /// Finds a geographic zone that has the same UTC offsets as `rules` in the compared years.
+    /// Prefers a zone whose earlier clock changes match too.
     fn in_database(rules: &TimeZone) -> Option<Self> {
         let ours = offsets(rules);
         let our_history = history(rules);
@@ -141,7 +142,7 @@ impl Zone {
         self.rules.following(after).next().map(|change| change.timestamp())
     }
 
-    /// When the clocks first show this time, or jump over it.
+    /// Returns the moment at which the zone's clocks first show `wall`, or jump over it.
     pub(super) fn first_reaches(&self, wall: DateTime) -> Option<Timestamp> {
         let candidates = self.rules.to_ambiguous_timestamp(wall);
         let is_skipped = matches!(candidates.offset(), AmbiguousOffset::Gap { .. });

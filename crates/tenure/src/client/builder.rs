@@ -72,20 +72,23 @@ impl ClientBuilder {
     /// Asks this function for the credentials of each server whose address contains none: tokens
     /// that expire, or secrets of a vault.
     ///
-    /// Its argument is the server's name in errors, such as `redis.example:6379`. It is asked for
-    /// each new connection and after each refusal. While a server is out of reach, that is up to
-    /// four times a second, so it should keep what is expensive to get. If the credentials
-    /// [expire](Credentials::expires_in), it is asked again before that, and open connections log
-    /// in with the new ones, between two requests.
+    /// The function's argument is the server's name as errors show it, such as
+    /// `redis.example:6379`. It is called for each new connection, and whenever a server refuses
+    /// the credentials. While a server is unreachable, that is up to four times a second, so it
+    /// should cache what is expensive to get. If the credentials [expire](Credentials::expires_in),
+    /// it is called again before that, and open connections log in with the new ones between two
+    /// requests.
     ///
-    /// It runs on a thread of its own, one per server, in a tokio runtime with I/O and timers. So
-    /// it may use libraries that need tokio, and may block, whatever executor the program has; and
-    /// a busy executor costs no lock. It must not wait for a lock of this client.
+    /// The function runs on a separate thread for each server, in a tokio runtime with I/O and
+    /// timers. So it may block, and may use libraries that need tokio, whatever executor the
+    /// program has. A busy executor does not delay the function, so no lock is lost that way. The
+    /// function must not wait for a lock of this client.
     ///
-    /// If it fails, panics, or takes longer than 1 s, the last credentials are used, and a warning
-    /// is logged. Without earlier ones, or if the server has refused them, it has 10 s, and then
-    /// requests fail with [`NodeErrorKind::NoCredentials`](crate::NodeErrorKind::NoCredentials).
-    /// The text of its error is shown in errors and logs, so it must not contain a secret.
+    /// If the function fails, panics, or takes longer than 1 s, the last credentials are used, and
+    /// a warning is logged. If there are none, or the server has refused them, the function gets 10
+    /// s, after which requests fail with
+    /// [`NodeErrorKind::NoCredentials`](crate::NodeErrorKind::NoCredentials). The text of its error
+    /// is shown in errors and logs, so it must not contain a secret.
     ///
     /// ```
     /// use std::time::Duration;
@@ -128,7 +131,8 @@ impl ClientBuilder {
     }
 
     /// Adds these settings to each `rediss://` and `valkeys://` address, such as certificates and
-    /// keys that are not in files. An address may have other settings of TLS, but not the same.
+    /// keys that are not in files. An address may have further TLS settings, but must not repeat
+    /// one of these.
     #[cfg(feature = "tls")]
     pub fn tls_options(mut self, options: TlsOptions) -> Self {
         self.common.tls_options = options;
@@ -143,10 +147,10 @@ impl ClientBuilder {
         self
     }
 
-    /// All addresses in one text for another process, which may have another working directory:
-    /// with absolute paths of files, and with the [password file](Self::password_file) in the
-    /// addresses without a password. The text is a secret if an address contains a password. It
-    /// has none of this builder's other settings.
+    /// Returns all addresses as one text for another process, which may have another working
+    /// directory. Paths of files become absolute, and addresses without a password get the
+    /// [password file](Self::password_file). The builder's other settings are not included. The
+    /// text is a secret if an address contains a password.
     ///
     /// A pipe cannot be read twice. If a clone of this builder has read one in
     /// [`connect`](Self::connect), the text names a copy in this process's memory instead, which
@@ -200,8 +204,9 @@ impl ClientBuilder {
         Ok(Client::of(self, engine, warnings, table))
     }
 
-    /// The paths in the `file://` addresses; none if an address is invalid. A client creates a
-    /// missing store, so a program that only looks at locks can check them before it connects.
+    /// Returns the paths in the `file://` addresses, or none if an address is invalid. A client
+    /// creates a missing store, so a program that only reads locks can first check that these paths
+    /// exist.
     #[cfg(all(feature = "sqlite", unix))]
     #[must_use]
     pub fn store_paths(&self) -> Vec<std::path::PathBuf> {

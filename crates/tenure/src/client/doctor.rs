@@ -9,10 +9,10 @@ use crate::{
 impl Client {
     /// Reports what this setup guarantees, and what threatens that. See [`doctor`](crate::doctor).
     ///
-    /// It acquires the lock `tenure:{doctor}`, without the client's prefix, for a moment at each
-    /// primary. Over connections of its own it reads `INFO`, `TIME` and a few settings there and at
-    /// each replica, about 4 000 key names at each primary, and the view of each sentinel.
-    /// It assumes the TTL of [`Client::options`], 10 s unless set;
+    /// It briefly acquires the lock `tenure:{doctor}` at each primary, without the client's prefix.
+    /// Over separate connections, it reads `INFO`, `TIME` and a few settings from each primary and
+    /// replica. It also reads about 4 000 key names from each primary, and the view of each
+    /// sentinel. It assumes the TTL of [`Client::options`], 10 s unless set;
     /// [`Lock::doctor`](crate::Lock::doctor) takes another key and TTL.
     ///
     /// # Errors
@@ -22,7 +22,7 @@ impl Client {
     ///
     /// # Cancel safety
     ///
-    /// Cancel safe: a trial that has begun still ends with its release.
+    /// Cancel safe: a trial lock that was acquired is still released.
     ///
     /// # Examples
     ///

@@ -1,4 +1,4 @@
-//! Handles on what is built from the lock: semaphores, readers, sets and elections.
+//! Creates handles on semaphores, read-write locks, sets of locks and elections.
 
 use super::Client;
 use crate::lock::{Election, LockSet, RwLock, Semaphore};

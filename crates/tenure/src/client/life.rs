@@ -9,7 +9,8 @@ use crate::{
 };
 
 impl Client {
-    /// Waits for the answers to all releases and records of jobs, at most 2 s, and stops the engine.
+    /// Waits at most 2 s until the servers have answered all releases and all writes of job
+    /// records, and then stops the engine.
     ///
     /// Afterwards, all handles on this client return `EngineStopped`. Leases that are still held
     /// are lost: their `lost()` resolves, and their keys end with their TTL.
@@ -43,9 +44,9 @@ impl Client {
     /// [`Client::close`] does. It is for a program that is about to exit, and cannot reach all its
     /// guards.
     ///
-    /// Other clients may have the locks at once, so the work under them must have stopped. The
-    /// guards report [`LossReason::Released`](crate::LossReason::Released) before that. A minimum
-    /// hold is still served.
+    /// Other clients may acquire the locks at once, so the work under them must have stopped. The
+    /// guards report [`LossReason::Released`](crate::LossReason::Released) before the locks are
+    /// freed. A lock with `min_hold` still stays held for that time.
     ///
     /// Afterwards no release is left to write, so dropping the last handle does not wait for one.
     ///

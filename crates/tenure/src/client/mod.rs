@@ -23,16 +23,17 @@ use crate::{
 /// A client for one server, or for several that vote. Cheap to clone; one per process is enough for
 /// any number of locks.
 ///
-/// It owns a thread with the connections, the renewals and the releases, so callers may be async on
-/// any executor, or blocking. Dropping the last handle (client, lock or guard) waits up to 300 ms
-/// until queued releases are written; [`Client::close`] waits for their answers. A client in a
-/// `static` is never dropped. For it, an exit handler waits as long when `main` returns, and in
-/// [`std::process::exit`]. After a signal or `abort`, nothing waits.
+/// The client owns a thread that runs the connections, renewals and releases, so callers may be
+/// async on any executor, or blocking. Dropping the last handle (client, lock or guard) waits up to
+/// 300 ms until queued releases are written; [`Client::close`] also waits for their answers. A
+/// client in a `static` is never dropped, so an exit handler does the same waiting when `main`
+/// returns or [`std::process::exit`] is called. After a signal or `abort`, nothing waits.
 ///
-/// Leases run on a real clock, whatever a runtime's clock does. Under `tokio::time::pause`, a
-/// timeout around a call to a server fires at once, because the paused clock advances while the
-/// caller waits for the network. Call [`blocking`](crate::blocking) in `spawn_blocking` there,
-/// which holds the clock, or use `memory://`, whose calls return before the clock can move.
+/// Leases use the real clock, even if a runtime's clock is paused. Under `tokio::time::pause`, a
+/// timeout around a call to a server fires at once, because the paused clock skips ahead while the
+/// caller waits for the network. To avoid that, call [`blocking`](crate::blocking) inside
+/// `spawn_blocking`, which keeps the clock from skipping. Or use `memory://`, whose calls return
+/// before the clock can move.
 ///
 /// A client does not survive `fork`: in the child, every call returns `EngineStopped`, and dropping
 /// a guard releases nothing. [`Client::restart`] gives the child a client of its own.
@@ -56,10 +57,12 @@ pub struct Client {
     options: LockOptions,
     prefix: Arc<[u8]>,
     warnings: Arc<[String]>,
-    /// The name of the first address that is not a server.
+    /// The name of the first address that is not a server, but a table in memory or an embedded
+    /// store.
     table: Option<Arc<str>>,
-    /// The builder that made this client, kept for `restart`. Only a new engine calls its
-    /// functions, so no panic can leave them in a state that a caller sees.
+    /// The builder that made this client, kept for `restart`. `AssertUnwindSafe` is justified
+    /// because only an engine calls the builder's callbacks, so a caller never sees their state
+    /// after a panic.
     builder: Arc<AssertUnwindSafe<ClientBuilder>>,
 }
 
@@ -90,9 +93,9 @@ impl Client {
     /// The forms of other clients work too, such as `unix:///path`, `host:port` and `?ssl=true`:
     /// see `docs/addresses.md` in the repository.
     ///
-    /// A failover that loses writes can make a second holder. With `?replicas=N`, a grant or a
-    /// renewal counts only once N replicas have acknowledged it, which prevents that if N is the
-    /// number of all replicas.
+    /// A failover that loses writes can give a lock a second holder. With `?replicas=N`, a grant or
+    /// a renewal succeeds only once N replicas have acknowledged it. If N is the number of all
+    /// replicas, a failover cannot lose it.
     ///
     /// Over TLS the server's certificate must have the host's name, or that of `?server_name=NAME`,
     /// and come from an authority that the host trusts, or that is in the PEM file `?ca=/path`.
@@ -101,12 +104,14 @@ impl Client {
     ///
     /// Several addresses, separated by commas or white space, make a quorum: a client holds a lock
     /// once a majority of them has granted it, so the lock survives the loss of the others. Use
-    /// independent servers; a replica or a second address of one of them does not count. Waiters do
-    /// not queue at several servers: a release notifies all of them, each tries again after a short
-    /// random delay, and polls now and then in case a message is lost. A server that is new or
-    /// restarted does not vote at first, since it may have forgotten locks, unless it was opened by
-    /// hand ([`Client::open_new`]) or is declared durable: see [`LockOptions::max_ttl`], and
-    /// [`Client::nodes`] for which of them vote now.
+    /// independent servers, not a replica or a second address of one of them. A quorum has no
+    /// queue: a release notifies all waiters, and each tries again after a short random delay.
+    /// Waiters also poll now and then, in case a message is lost.
+    ///
+    /// A server that is new or restarted does not vote at first, since it may have forgotten locks.
+    /// It votes at once if it is declared durable, or was opened by hand: with [`Client::open_new`]
+    /// if it is new, and with `Client::reopen` after a restart. See [`LockOptions::max_ttl`], and
+    /// [`Client::nodes`] for which servers vote now.
     ///
     /// # Errors
     ///
@@ -218,8 +223,9 @@ impl Client {
     /// options. It shares the thread and the connections of this one, so closing either closes
     /// both.
     ///
-    /// A setter such as [`Lock::ttl`] changes one of them for a lock; a handle's own `with_options`
-    /// replaces them all. Permits, readers and candidates refuse [`LockOptions::min_hold`].
+    /// A setter such as [`Lock::ttl`] then changes one option for one lock, while a handle's own
+    /// `with_options` replaces all options. Permits, readers and candidates refuse
+    /// [`LockOptions::min_hold`].
     ///
     /// ```
     /// use std::time::Duration;
@@ -292,9 +298,9 @@ impl Client {
 
     /// Checks whether each server would vote now, in the order of the addresses.
     ///
-    /// As [`Lock::nodes`], but without a lock: for the [`LockOptions::max_ttl`] of
-    /// [`Client::options`], 30 s unless set. [`Lock::nodes`] uses the lock's own setting, and also
-    /// checks the values at the lock's keys.
+    /// It works like [`Lock::nodes`], but needs no lock. It assumes the [`LockOptions::max_ttl`] of
+    /// [`Client::options`], which is 30 s unless set. [`Lock::nodes`] uses the lock's own setting,
+    /// and also checks the values at the lock's keys.
     ///
     /// # Errors
     ///
@@ -333,8 +339,8 @@ impl Client {
     /// left as it is; if it restarted, or was a replica, it votes by itself later, or after
     /// [`Client::reopen`].
     ///
-    /// `longest` is the longest TTL that any client uses on these servers. A server that later comes
-    /// back with older data votes on no lock for that long.
+    /// `longest` is the longest TTL that any client uses on these servers. If a server later comes
+    /// back with older data, it grants no locks for that long.
     ///
     /// # Errors
     ///
@@ -352,9 +358,10 @@ impl Client {
     /// at once, for locks of every TTL. Unlike [`Client::open_new`], it also opens a server that
     /// restarted or was a replica.
     ///
-    /// Call it only when every holder from before that event has ended or released its lock, or if
-    /// the server has certainly kept all its keys. Otherwise a second client can acquire a lock that
-    /// is held. A reopened server also counts as a witness that a job has not run in this period.
+    /// Call it only when every holder from before the restart or promotion has ended or released
+    /// its lock, or if the server has certainly kept all its keys. Otherwise a second client can
+    /// acquire a lock that is held. Clients also trust a reopened server when it has no record of a
+    /// job's run in this period.
     ///
     /// `longest` is the longest TTL that any client uses on these servers. It replaces the one that
     /// was declared before, even a longer one.

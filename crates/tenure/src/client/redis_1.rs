@@ -68,7 +68,8 @@ impl TryFrom<ConnectionInfo> for ClientBuilder {
     }
 }
 
-/// Whether all options but `nodelay` are unset. Some exist only on some systems.
+/// Whether all options but `nodelay` have their defaults. It compares the `Debug` output, since
+/// some options exist only on some systems.
 fn is_default(settings: &TcpSettings) -> bool {
     let others = settings.clone().set_nodelay(false);
     format!("{others:?}") == format!("{:?}", TcpSettings::default())

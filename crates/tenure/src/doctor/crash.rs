@@ -21,7 +21,7 @@ pub struct Crash {
     pub outage: Outage,
 }
 
-/// How long a [`Crash`] stops locks. A worse outage is greater.
+/// How long locks are unavailable after a [`Crash`]. A worse outage compares as greater.
 ///
 /// ```
 /// use tenure::doctor::{Outage, Report};

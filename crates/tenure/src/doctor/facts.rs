@@ -1,4 +1,5 @@
-//! The facts about a setup that the doctor's rules judge. Nothing here knows how they were read.
+//! The facts about a setup that the doctor's rules judge. These types are independent of how the
+//! facts were read.
 
 use std::time::Duration;
 
@@ -47,7 +48,7 @@ pub(super) struct ServerFacts {
 #[derive(Debug)]
 pub(super) struct ReplicaFacts {
     pub(super) name: String,
-    /// Whether it has `cluster-replica-no-failover`.
+    /// Whether `cluster-replica-no-failover` is set on this replica.
     pub(super) refuses_promotion: bool,
     /// What the replica says about itself, or why it accepted no connection.
     pub(super) readings: Known<Readings>,
@@ -57,7 +58,7 @@ pub(super) struct ReplicaFacts {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Shard {
     pub(super) replicas: Vec<ClusterReplica>,
-    /// The slots that it is giving away or receiving.
+    /// The slots that are being migrated to or from this primary.
     pub(super) open_slots: Vec<u16>,
     /// The number of primaries with slots. They elect a failed primary's successor.
     pub(super) primaries: u64,
@@ -79,7 +80,7 @@ pub(super) struct ClusterReplica {
 pub(crate) enum Trials {
     /// One report for each address.
     OfNodes(Vec<NodeReport>),
-    /// One report for each shard that a key leads to, under the name of its primary.
+    /// One report for each shard that a trial key maps to, named after the shard's primary.
     OfShards(Vec<NodeReport>),
 }
 
@@ -88,7 +89,8 @@ pub(crate) enum Trials {
 pub(super) enum Untried {
     /// No trial key maps to this server.
     NoKey,
-    /// The doctor ran for monitoring, as a user without the permission to lock.
+    /// The trial lock was denied, and the doctor ran for monitoring, whose user need not be allowed
+    /// to lock.
     Denied,
 }
 
@@ -119,8 +121,8 @@ pub(super) struct Readings {
     pub(super) has_no_priority: bool,
     /// Its `cluster-node-timeout`, after which the other nodes of its cluster consider it failed.
     pub(super) node_timeout: Known<Duration>,
-    /// How many replicas its cluster would leave to its shard, when it moves replicas to a shard
-    /// without any; `None` if this server is never moved.
+    /// Its `cluster-migration-barrier`: how many replicas its shard keeps when the cluster moves
+    /// one to a shard without any. `None` if the cluster never moves this server.
     pub(super) migration_barrier: Known<Option<u64>>,
     pub(super) clock: Known<ClockOffset>,
     /// The TLS certificates of the connection; empty without TLS.
@@ -130,8 +132,8 @@ pub(super) struct Readings {
     /// Whether it says that it was started without a configuration file, so that `CONFIG REWRITE`
     /// fails.
     pub(super) lacks_config_file: bool,
-    /// Whether its scripts are atomic; `None` unless it is known as a product whose scripts need
-    /// not be.
+    /// Whether its scripts are atomic. `None` unless the server is Dragonfly or Garnet, where that
+    /// depends on an option.
     pub(super) atomicity: Option<Atomicity>,
 }
 
@@ -152,7 +154,7 @@ pub(super) struct Atomicity {
     pub(super) is_atomic: Known<bool>,
 }
 
-/// A server whose options decide whether its scripts are atomic.
+/// A Redis-compatible product whose scripts are atomic only with the right options.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Product {
     Dragonfly,
@@ -167,7 +169,8 @@ impl Product {
         }
     }
 
-    /// How the server must be started for its scripts to be atomic, as a phrase for messages.
+    /// Returns the startup options that make this product's scripts atomic, as a phrase for
+    /// messages.
     pub(super) const fn atomic_options(self) -> &'static str {
         match self {
             Self::Dragonfly => "without disable-atomicity in --default_lua_flags",
@@ -187,17 +190,19 @@ pub(super) struct Memory {
 /// When a write reaches the disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Persistence {
-    /// With the next snapshot, if ever.
+    /// The server has no append-only file, so a write is saved with the next snapshot, if ever.
     NoLog,
-    /// Some time after its reply, according to this value of `appendfsync`.
+    /// Some time after the write is answered, according to this value of `appendfsync`.
     Delayed(String),
-    /// Before its reply, except while the server saves its data.
+    /// Before the write is answered, except while the server saves its data.
     ExceptWhileSaving,
-    /// Before its reply, but a restart may change that, since the server's settings are not saved.
+    /// Before the write is answered. A restart may change that, since the server's settings may not
+    /// be saved.
     AlwaysUntilRestart,
-    /// Before its reply, but to a file that may not be complete yet.
+    /// Before the write is answered, but the append-only file is being rewritten and may not be
+    /// complete yet.
     AlwaysAfterRewrite,
-    /// Before its reply.
+    /// Before the write is answered.
     Always,
 }
 
@@ -233,11 +238,11 @@ pub(super) struct SentinelFacts {
 
 #[derive(Clone, Debug)]
 pub(super) enum SentinelView {
-    /// It accepted no connection, for this reason.
+    /// The sentinel accepted no connection, for this reason.
     Silent(String),
-    /// It knows no primary of this name.
+    /// The sentinel knows no primary under the address's `master_name`.
     Unaware,
-    /// It does not show its view, for this reason.
+    /// The sentinel did not say how it monitors the primary, for this reason.
     Hidden(String),
     Monitors(Monitoring),
 }
@@ -246,12 +251,12 @@ pub(super) enum SentinelView {
 #[derive(Clone, Debug)]
 pub(super) struct Monitoring {
     pub(super) primary: HostPort,
-    /// The run id, which is the same under each name of the primary.
+    /// The primary's run id, which identifies it even if sentinels know it by different addresses.
     pub(super) primary_id: Option<String>,
     pub(super) down_after: Duration,
-    /// The number of sentinels that it knows, including itself.
+    /// The number of sentinels that this sentinel knows, including itself.
     pub(super) sentinels: u64,
-    /// How many must agree that the primary is down.
+    /// How many sentinels must agree that the primary is down.
     pub(super) quorum: u64,
     pub(super) peers: Known<Vec<Monitored>>,
     /// How many replicas it knows, connected or not.
@@ -263,8 +268,8 @@ impl Facts {
     pub(crate) fn add_trials(&mut self, trials: Trials) {
         match trials {
             Trials::OfNodes(reports) => {
-                // A server without a report stays untried. That happens if its cluster showed its
-                // slot map only once.
+                // The trials and the facts each read a cluster's slot map. If only the facts got
+                // it, there are fewer reports than servers, and the remaining servers stay untried.
                 for (server, report) in self.servers.iter_mut().zip(reports) {
                     server.trial = Ok(report.into());
                 }
@@ -273,8 +278,8 @@ impl Facts {
                 for report in reports {
                     let is_tried = |it: &&mut ServerFacts| host_and_port(&it.name) == report.node;
                     let count = self.servers.len();
-                    // If there is only one shard, its report may have the name from the address
-                    // instead of its primary's.
+                    // Match by name, except with a single shard: its report may be named after the
+                    // client's address instead of the primary.
                     if let Some(server) =
                         self.servers.iter_mut().find(|it| count == 1 || is_tried(it))
                     {
@@ -285,8 +290,8 @@ impl Facts {
         }
     }
 
-    /// Marks the trials that failed for lack of permission as untried. What a monitoring user may
-    /// not do says nothing about the users of locks.
+    /// Marks the trials that failed for lack of permission as untried. A monitoring user often may
+    /// not lock, which does not mean that the users who take locks are denied too.
     pub(crate) fn forget_denied_trials(&mut self) {
         for server in &mut self.servers {
             if server.trouble().is_some_and(|error| error.kind() == NodeErrorKind::NoPermission) {
@@ -335,7 +340,8 @@ impl ServerFacts {
         self.readings.as_ref()?.replicas.clone().ok()
     }
 
-    /// How many replicas it has at least, connected or not. Sentinels learn of a new one late.
+    /// Returns a lower bound for the number of its replicas, connected or not. It is the highest of
+    /// three counts, since sentinels learn of a new replica late.
     pub(super) fn replica_count(&self) -> u64 {
         let known = self.known_replicas.clone().unwrap_or_default();
         let connected = self.connected_replicas().unwrap_or_default();

@@ -1,4 +1,4 @@
-//! One threat, or one check without an answer.
+//! A finding of the doctor: a threat, or a check that could not be made.
 
 use std::fmt;
 
@@ -25,7 +25,7 @@ pub struct Finding {
     pub meaning: String,
     /// What to do, for people.
     pub remedy: String,
-    /// The values that it rests on, by their names.
+    /// The values on which the finding is based, each with its name.
     pub figures: Vec<(&'static str, Figure)>,
 }
 

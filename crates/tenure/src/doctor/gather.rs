@@ -113,7 +113,8 @@ async fn of_primary(
             server.replicas = members::replicas(backend, replicas).await;
         }
         Setup::Server => server.replicas = members::replicas(backend, connected).await,
-        // A quorum does not trust a promoted replica.
+        // A quorum's replicas are not examined, since clients assume that a promoted replica has
+        // lost its locks.
         Setup::Quorum | Setup::Store | Setup::Memory => {}
     }
     server

@@ -10,7 +10,7 @@
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Setup {
-    /// One server, or a proxy that passes for one.
+    /// One server, or a proxy that looks like one.
     Server,
     /// Independent servers, of which a majority grants each lock.
     Quorum,
@@ -24,8 +24,8 @@ pub enum Setup {
     Memory,
 }
 
-/// A row of the table "By setup" in `SAFETY.md`. Where a server hides what a stronger row needs,
-/// the weaker one applies.
+/// What a setup guarantees, as a row of the table "By setup" in `SAFETY.md`. If a server hides a
+/// fact that a stronger guarantee needs, the weaker guarantee applies.
 ///
 /// ```
 /// # let client = tenure::blocking::Client::connect("memory://")?;
@@ -84,7 +84,7 @@ impl Guarantee {
         }
     }
 
-    /// When a lock has only one holder, for people.
+    /// Describes, for people, the conditions under which a lock has only one holder.
     #[must_use]
     pub const fn exclusion(self) -> &'static str {
         match self {
@@ -112,7 +112,7 @@ impl Guarantee {
         }
     }
 
-    /// When fencing tokens are unique and grow, for people.
+    /// Describes, for people, the conditions under which fencing tokens are unique and grow.
     #[must_use]
     pub const fn numbers(self) -> &'static str {
         match self {

@@ -33,8 +33,8 @@ pub(super) async fn sentinels(backend: &Rc<dyn Backend>, master_name: &str) -> V
 }
 
 /// Returns the addresses of the sentinels that the client's address does not list. A listed
-/// sentinel may be known under another name, but it is not its own peer. So only the peers that all
-/// listed sentinels know count.
+/// sentinel may appear among the others' peers under another name, but never among its own peers.
+/// So keep only the peers that every listed sentinel knows.
 fn unlisted(listed: &[SentinelFacts]) -> Vec<HostPort> {
     let views = listed.iter().filter_map(SentinelFacts::monitoring);
     let lists: Vec<_> = views.filter_map(|view| view.peers.as_ref().ok()).collect();
@@ -52,8 +52,8 @@ pub(super) fn monitored_replicas(views: &[&Monitoring]) -> Vec<HostPort> {
     longest.into_iter().flatten().map(|replica| replica.address.clone()).collect()
 }
 
-/// Returns all `known` replicas of a shard. Where `mapped`, from `CLUSTER SLOTS`, has a replica
-/// too, its address is taken from there, since clients can use that one.
+/// Returns the `known` replicas of a shard. If a replica is also in `mapped`, which comes from
+/// `CLUSTER SLOTS`, it gets the address from there, since that is the address for clients.
 pub(super) fn with_mapped_addresses(
     known: &[ClusterReplica],
     mapped: &[ClusterReplica],

@@ -1,7 +1,8 @@
 //! What a setup guarantees, and what threatens that.
 //!
 //! [`Client::doctor`](crate::Client::doctor) tries a lock at each primary, questions all primaries,
-//! replicas and sentinels, and returns a [`Report`]. A service can refuse to start because of it:
+//! replicas and sentinels, and returns a [`Report`]. A service can refuse to start if the report is
+//! bad:
 //!
 //! ```
 //! use tenure::doctor::Severity;
@@ -14,8 +15,8 @@
 //! # Ok::<_, Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! What a service hides, or this user may not read, is in [`Report::unknowns`]. It is no finding,
-//! and such a setup is never [`Verdict::Sound`].
+//! If a hosted service hides a fact, or this user may not read it, the check is listed in
+//! [`Report::unknowns`] and not among the findings. Such a setup is never [`Verdict::Sound`].
 
 mod crash;
 mod facts;

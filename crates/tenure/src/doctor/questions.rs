@@ -1,4 +1,4 @@
-//! Asks one server about itself. No command writes, and none takes the server long.
+//! Asks one server about itself, with commands that are read-only and cheap.
 
 use std::{error::Error as _, time::Duration};
 
@@ -30,7 +30,7 @@ impl Questions {
         Self { plain, config: Config::Offered }
     }
 
-    /// Asks a primary. Also returns the addresses of its connected replicas.
+    /// Collects the readings of a primary. Also returns the addresses of its connected replicas.
     pub(super) async fn of_primary(&mut self) -> (Readings, Vec<HostPort>) {
         let info = self.info().await;
         let mut readings = self.readings(&info).await;
@@ -38,24 +38,25 @@ impl Questions {
         (readings, info.replicas())
     }
 
-    /// Asks a replica, whose keys are those of its primary.
+    /// Collects the readings of a replica. Its fence keys are not counted, since they are copies of
+    /// its primary's.
     pub(super) async fn of_replica(mut self) -> Readings {
         let info = self.info().await;
         self.readings(&info).await
     }
 
-    /// Asks a primary of a cluster.
+    /// Asks a primary of a cluster about its shard, with `CLUSTER NODES`.
     pub(super) async fn shard(&mut self) -> Known<Shard> {
         replies::shard(&lines(&self.ask(&["CLUSTER", "NODES"]).await?)?)
     }
 
-    /// The replicas that a primary of a cluster shows to clients.
+    /// Returns the replicas of this primary that `CLUSTER SLOTS` lists, or none if that fails.
     pub(super) async fn mapped_replicas(&mut self) -> Vec<ClusterReplica> {
         let Ok(reply) = self.ask(&["CLUSTER", "SLOTS"]).await else { return Vec::new() };
         replies::mapped_replicas(&reply, self.plain.shard_name(), self.plain.address().host())
     }
 
-    /// Asks a sentinel.
+    /// Asks a sentinel how it monitors the primary called `master_name`.
     pub(super) async fn of_sentinel(mut self, master_name: &str) -> SentinelView {
         match self.ask(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", master_name]).await {
             Ok(Answer::Other) => SentinelView::Unaware,
@@ -145,8 +146,9 @@ impl Questions {
         if self.has_unsaved_settings().await {
             return Ok(Persistence::AlwaysUntilRestart);
         }
-        // After a full synchronisation, Redis restarts from its old file until the new one is
-        // complete. INFO does not tell that rewrite from a routine one.
+        // After a full synchronisation, Redis would restart from its old append-only file until the
+        // rewrite is complete. `INFO` cannot tell that rewrite from a routine one, so report any
+        // rewrite.
         if REWRITE.iter().any(|field| info.number(field) == Ok(1)) {
             return Ok(Persistence::AlwaysAfterRewrite);
         }
@@ -154,16 +156,17 @@ impl Questions {
     }
 
     /// Whether settings may have been changed at run time without a `CONFIG REWRITE`. A server does
-    /// not show which settings it was started with, only whether any may have changed.
-    /// `CONFIG RESETSTAT` erases that. Redis 6 counts no subcommands, and so shows nothing.
+    /// not show its startup settings, so look for `CONFIG SET` in its command statistics, or for
+    /// `CONFIG RESETSTAT`, which erases them. Redis 6 has no statistics of subcommands, so the
+    /// result there is false.
     async fn has_unsaved_settings(&mut self) -> bool {
         let stats = Info(self.ask(&["INFO", "commandstats"]).await.and_then(|reply| lines(&reply)));
         let may_have_changed = stats.has_run("config|set") || stats.has_run("config|resetstat");
         may_have_changed && !stats.has_run("config|rewrite")
     }
 
-    /// Returns the setting `min-replicas-to-write`. `INFO` counts good replicas only while the
-    /// setting is on, so few users need `CONFIG GET`.
+    /// Returns the setting `min-replicas-to-write`. `INFO` has the field `min_slaves_good_slaves`
+    /// only while the setting is on, so `CONFIG GET` is needed only then.
     async fn min_replicas(&mut self, info: &Info) -> Known<u64> {
         info.number("connected_slaves")?;
         if info.number("min_slaves_good_slaves").is_err() {
@@ -193,7 +196,8 @@ impl Questions {
         let [seconds, micros] = elements(&reply) else { return Err(UNEXPECTED.into()) };
         let seconds: i64 = parsed(&text(seconds)?)?;
         let micros: i64 = parsed(&text(micros)?)?;
-        // Envoy answers by itself, and gives all microseconds since 1970 here.
+        // The proxy Envoy answers `TIME` itself, with all microseconds since 1970 in this field.
+        // Its clock says nothing about the server's.
         if micros >= 1_000_000 {
             return Err("a proxy answers TIME in its place".into());
         }
@@ -270,7 +274,7 @@ impl Questions {
     }
 }
 
-/// Why a command had no result.
+/// Describes why a command failed, as a phrase for findings.
 fn reason(command: &str, error: &NodeError) -> String {
     match error.kind() {
         NodeErrorKind::NoPermission => format!("this user may not run {command}"),
@@ -291,8 +295,8 @@ fn is_silence(error: &NodeError) -> bool {
 
 const REWRITE: [&str; 2] = ["aof_rewrite_in_progress", "aof_rewrite_scheduled"];
 
-/// The most pages of `SCAN` in a sample. If a tenth of all keys are fence keys, these 4 000 keys
-/// estimate their number to within about 5 %.
+/// The greatest number of `SCAN` pages in a sample, which then has about 4 000 keys. If a tenth of
+/// all keys are fence keys, that estimates their number to within about 5 %.
 const SAMPLE_PAGES: usize = 16;
 const PAGE_KEYS: &str = "250";
 

@@ -68,8 +68,8 @@ impl<'a> NodeLine<'a> {
     }
 }
 
-/// The replicas of a primary in its reply to `CLUSTER SLOTS`, which leaves out failed ones.
-/// `primary` is its name there, unless it is the only one.
+/// Returns the replicas of `primary` from a reply to `CLUSTER SLOTS`, which leaves out failed
+/// replicas. `primary` is the address as the reply has it, or `None` if there is only one primary.
 pub(super) fn mapped_replicas(
     reply: &Answer,
     primary: Option<&HostPort>,
@@ -132,7 +132,8 @@ impl Info {
         Ok(self.text("role")? == "slave" && self.text("master_link_status")? == "up")
     }
 
-    /// Reads lines such as `slave0:ip=10.0.0.2,port=6379,state=online`.
+    /// Returns the addresses of the connected replicas, from lines such as
+    /// `slave0:ip=10.0.0.2,port=6379,state=online`.
     pub(super) fn replicas(&self) -> Vec<HostPort> {
         let lines = (0..).map_while(|index| self.text(&format!("slave{index}")).ok());
         let address = |line: String| {
@@ -157,7 +158,7 @@ impl Info {
         count("calls=").unwrap_or(0) > count("failed_calls=").unwrap_or(0)
     }
 
-    /// Reads a line such as `db0:keys=7,expires=2`.
+    /// Returns the number of keys in a database, from a line such as `db0:keys=7,expires=2`.
     pub(super) fn keys_in(&self, database: u32) -> Known<u64> {
         let counts = self.text(&format!("db{database}"))?;
         parsed(counts.split(',').find_map(|count| count.strip_prefix("keys=")).ok_or(UNEXPECTED)?)
@@ -171,7 +172,7 @@ pub(super) fn elements(reply: &Answer) -> &[Answer] {
     }
 }
 
-/// The value of a name, in a list of names and values.
+/// Looks up `name` in a reply that alternates between names and values.
 pub(super) fn member(reply: &Answer, name: &str) -> Known<String> {
     let value = elements(reply).chunks(2).find_map(|pair| match pair {
         [Answer::Bytes(given), value] if given == name.as_bytes() => Some(value),
@@ -180,7 +181,7 @@ pub(super) fn member(reply: &Answer, name: &str) -> Known<String> {
     text(value.ok_or_else(|| format!("the server does not show {name}"))?)
 }
 
-/// A string, as one plain line.
+/// Returns a string reply, escaped so that it is one printable line.
 pub(super) fn text(reply: &Answer) -> Known<String> {
     match reply {
         Answer::Bytes(bytes) => Ok(Shown::new(bytes).to_string()),
@@ -188,8 +189,8 @@ pub(super) fn text(reply: &Answer) -> Known<String> {
     }
 }
 
-/// Returns a string reply without the lines that are not valid UTF-8, as a path in `INFO` may not
-/// be.
+/// Returns a string reply without the lines that are not valid UTF-8. A path in `INFO` can cause
+/// such a line.
 pub(super) fn lines(reply: &Answer) -> Known<String> {
     let Answer::Bytes(bytes) = reply else { return Err(UNEXPECTED.into()) };
     let lines = bytes.split_inclusive(|byte| *byte == b'\n');

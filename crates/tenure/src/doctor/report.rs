@@ -1,4 +1,4 @@
-//! The result of an examination.
+//! The report that the doctor returns.
 
 use std::time::Duration;
 
@@ -26,9 +26,10 @@ pub struct Report {
     pub ttl: Duration,
     /// Each server of a quorum, each primary of a cluster, or else the one server or store.
     pub servers: Vec<Server>,
-    /// The replicas of those primaries. A quorum has none that matter.
+    /// The replicas of the primaries in `servers`. It is empty for a quorum, whose replicas do not
+    /// matter.
     pub replicas: Vec<Member>,
-    /// The sentinels of the address, and those that they know.
+    /// The sentinels that the address lists, and the further sentinels that they know.
     pub sentinels: Vec<Member>,
     /// The threats, the gravest first.
     pub findings: Vec<Finding>,
@@ -58,7 +59,7 @@ pub struct Server {
     pub trouble: Option<NodeError>,
     /// Its product and version, such as `Redis 7.0.15`.
     pub version: Option<String>,
-    /// What it offers to this user.
+    /// The level of features, such as notifications, that the server offers to this user.
     pub level: Option<Level>,
     /// The number of its connected replicas.
     pub replicas: Option<u64>,

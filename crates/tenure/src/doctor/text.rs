@@ -1,4 +1,4 @@
-//! A report as lines for people.
+//! Formats a report as text for people.
 
 use std::fmt;
 

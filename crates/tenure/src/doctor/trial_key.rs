@@ -6,8 +6,9 @@ use tenure_core::LockKey;
 /// the pattern `tenure:*`, which users of locks may access.
 pub const KEY: &[u8] = b"tenure:{doctor}";
 
-/// Returns the keys to try: `key`, and then variants that the same permissions are likely to cover.
-/// They lie in many slots, unless the user has given the key a hash tag.
+/// Returns the keys for trial locks: `key`, and then numbered variants that the same permissions
+/// are likely to cover. The variants spread over many cluster slots, unless the user has given the
+/// key a hash tag.
 pub(crate) fn trial_keys(key: &LockKey) -> impl Iterator<Item = LockKey> {
     let bytes = key.as_bytes();
     let variant = move |number| match bytes.strip_suffix(b"}") {
@@ -20,5 +21,6 @@ pub(crate) fn trial_keys(key: &LockKey) -> impl Iterator<Item = LockKey> {
     std::iter::once(key.clone()).chain(variants)
 }
 
-/// The most variants of the trial key, which are enough to reach each of several hundred primaries.
+/// The greatest number of variants of the trial key. It is enough to reach every primary of a
+/// cluster with several hundred.
 const MAX_VARIANTS: u32 = 4_096;

@@ -55,10 +55,10 @@ pub enum AcquireError {
         /// Always false after a single try.
         is_own: bool,
     },
-    /// The value at the key cannot be a lock, so waiting would never succeed: it is not a string,
-    /// it is a long string, JSON or XML without a TTL or,
-    /// for [`Lock::steal`](crate::Lock::steal), no lock library writes such a value. It was
-    /// left alone, and no key of ours remains.
+    /// The value at the key cannot be a lock, so waiting would never succeed. Either it is not a
+    /// string, or it has no TTL and is a long string, JSON or XML.
+    /// [`Lock::steal`](crate::Lock::steal) also refuses any value that no lock library writes. The
+    /// value was left alone, and no key of ours remains.
     #[error("{} cannot be a lock: it holds {found}; use another key", named(Some(key)))]
     #[non_exhaustive]
     NotALock {
@@ -84,8 +84,9 @@ pub enum AcquireError {
         /// The lock's key.
         key: LockKey,
     },
-    /// An [`Owner`](crate::Owner) asked for more than it holds of this lock, such as a write inside
-    /// a read. Nothing has changed, and its hold remains.
+    /// An [`Owner`](crate::Owner) asked for more of this lock than it already holds, such as a
+    /// write lock while it holds a read lock. Nothing has changed, and the owner keeps what it
+    /// holds.
     #[error(
         "acquiring {}: its owner holds less of it than it asks for, and could wait for itself; \
          release that first, or begin with the larger request",
@@ -96,9 +97,9 @@ pub enum AcquireError {
         /// The lock's key.
         key: LockKey,
     },
-    /// A lease that the call depends on is lost: the hold that an [`Owner`](crate::Owner) would
-    /// enter again, the writer of a downgrade, or an earlier lock of a [`LockSet`](crate::LockSet).
-    /// No key of this call remains.
+    /// A lease that the call depends on is lost. It is the lease that an [`Owner`](crate::Owner)
+    /// would re-enter, the write lock in a downgrade, or an earlier lock of a
+    /// [`LockSet`](crate::LockSet). No key of this call remains.
     #[error("acquiring: {0}")]
     Lost(Loss),
     /// The last run of the job used another cron schedule, and its period has not ended. The job
@@ -150,9 +151,9 @@ pub struct NoQuorum {
     pub granted: usize,
     /// How many were needed.
     pub needed: usize,
-    /// The errors of the servers that neither granted nor refused the lock, or that granted it and
-    /// could not confirm it, in the order of the addresses. If no majority could vote, it also has
-    /// the closed servers that refused.
+    /// The errors of the servers, in the order of the addresses. A server is listed if it neither
+    /// granted nor refused the lock, or if it granted the lock but could not confirm it. If no
+    /// majority could vote, closed servers that refused the lock are listed too.
     pub failed: Vec<NodeError>,
     step: FailedStep,
 }
@@ -166,7 +167,8 @@ pub(crate) enum FailedStep {
     UnansweredAttempt,
     /// Reading the record of a job.
     Read,
-    /// Ruling out an earlier run of a job, although a majority has answered.
+    /// Checking that a job has not run in this period. A majority has answered, but one of those
+    /// servers may have lost the record.
     RuleOutRun,
     /// Recording the start of a job.
     RecordStart,
@@ -231,7 +233,7 @@ impl AcquireError {
 /// holder, and on whether the key has a TTL.
 const fn end(ttl_left: TtlLeft, is_own: bool) -> &'static str {
     match ttl_left {
-        // The holder is usually another task, or an earlier batch of orders.
+        // This client is the holder, usually in another task or in an earlier batch of orders.
         _ if is_own => {
             "wait longer, or if the caller is the holder, pass its lease on, since a lock is not \
              re-entrant"

@@ -7,8 +7,8 @@ use super::{
 
 /// What a failure means for the caller, whichever call has failed. Each error has a method `kind`.
 ///
-/// Errors gain variants, but this list is complete. So a binding for another language, or a service
-/// that maps errors to status codes, needs no arm for what it does not know.
+/// The error types may gain variants in later versions, but this enum will not. So a binding for
+/// another language, or a service that maps errors to status codes, needs no wildcard arm.
 ///
 /// ```
 /// use tenure::error::ErrorKind;
@@ -184,10 +184,11 @@ impl WorkError {
 }
 
 impl BatchError {
-    /// What this failure means for the caller; `None` for a missing result, a panic, or the work's
-    /// own error, unless that is a [`GuardError`] of the kind `Lost` or `Unavailable`.
+    /// What this failure means for the caller. It is `None` for a missing result, a panic, or the
+    /// work's own error. But if the work returned a [`GuardError`] of the kind `Lost` or
+    /// `Unavailable`, that kind is returned.
     ///
-    /// So [`ErrorKind::Busy`] always means that this call was not run.
+    /// [`ErrorKind::Busy`] always means that this call's order was not run.
     #[must_use]
     pub fn kind(&self) -> Option<ErrorKind> {
         match self {

@@ -4,8 +4,8 @@ use tenure_core::{KeyError, LabelError, LockKey, Shown, TtlError};
 
 use super::{NodeError, NodeErrorKind};
 
-/// An invalid key, setting or address. Nothing was sent, unless only a server could show the fault;
-/// nothing was stored in any case.
+/// An invalid key, setting or address. Nothing was stored on a server. A request was sent only if
+/// it took a server to detect the fault.
 ///
 /// ```
 /// let refused = tenure::Client::connect("ftp://redis.example");
@@ -23,7 +23,7 @@ pub enum ConfigError {
     /// The holder's label.
     #[error(transparent)]
     Label(LabelError),
-    /// Another setting, by name, value and bound.
+    /// Any other setting.
     #[error("{setting} is {value}; {bound}")]
     Setting {
         /// The setting's name.

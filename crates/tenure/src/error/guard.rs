@@ -17,7 +17,8 @@ use super::{BoxError, Loss, named, without_full_stop};
 #[derive(thiserror::Error)]
 pub enum GuardError {
     /// The lease has ended, and this call has written nothing. Acquire the lock again, and repeat
-    /// the work from its first read, unless it has stored something earlier.
+    /// the work from its first read. Do not simply repeat it if an earlier call has already stored
+    /// something.
     #[error("{0}")]
     Refused(Loss),
     /// The call cannot be made safe with this lock, connection or command. It has changed no data.

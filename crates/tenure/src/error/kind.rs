@@ -18,7 +18,8 @@ pub enum NodeErrorKind {
     TooManyClients,
     /// This process has run out of file descriptors, threads or memory.
     NoResources,
-    /// It is too far away for the lock's TTL: the lease would expire before a renewal is answered.
+    /// The round trip to the server is too long for the lock's TTL: the lease would expire before a
+    /// renewal is answered.
     TooFar,
     /// It did not answer in time.
     TimedOut,
@@ -46,9 +47,9 @@ pub enum NodeErrorKind {
     /// It refused the client's certificate: for example, it has expired, or the server does not
     /// trust its authority.
     ClientCertificateRefused,
-    /// It does not use TLS at this port, and its address does.
+    /// The address asks for TLS, but the server does not use it at this port.
     NoTls,
-    /// It requires TLS at this port, and its address does not use it.
+    /// The server requires TLS at this port, but the address does not ask for it.
     TlsRequired,
     /// The TLS handshake failed: for example, client and server have no common version.
     TlsRefused,
@@ -72,8 +73,8 @@ pub enum NodeErrorKind {
     /// without being declared durable, or it was a replica. It does not vote until those locks have
     /// expired. Only with several servers.
     Restarted,
-    /// Its wall clock was stepped, so locks that others hold may have expired too early. The same
-    /// consequence as for [`NodeErrorKind::Restarted`].
+    /// Its wall clock was stepped, so locks that others hold may have expired too early. As with
+    /// [`NodeErrorKind::Restarted`], it does not vote for a while.
     ClockStepped,
     /// It is a second address of another server, and so has no vote of its own.
     SameServer,
@@ -87,7 +88,8 @@ pub enum NodeErrorKind {
     FenceUnusable,
     /// The queue key, which tenure derives from the lock's key, holds a foreign value.
     QueueUnusable,
-    /// A key that tenure derives for the record of a run holds something else.
+    /// The key for a job's run record, which tenure derives from the lock's key, holds a foreign
+    /// value.
     RecordUnusable,
     /// Its last fencing token is far ahead of its clock, so it does not vote. Only with several
     /// servers.
@@ -106,14 +108,14 @@ pub enum NodeErrorKind {
     Migrating,
     /// Fewer replicas than `?replicas=N` have acknowledged a grant or a renewal.
     NotAcknowledged,
-    /// Bad input: it is another kind of server than its address says, such as a sentinel at
-    /// `redis://`, it lacks the database, or the sentinels do not know the `master_name`.
+    /// The address is wrong. The server is of another kind, such as a sentinel at `redis://`, or
+    /// lacks the database, or the sentinels do not know the `master_name`.
     WrongAddress,
-    /// Bad input: the lock's key has a `}` but no hash tag, so a cluster has no place for the other
-    /// keys of the lock.
+    /// The lock's key is invalid in a cluster. It has a `}` but no hash tag, so the lock's other
+    /// keys cannot be put in the same slot.
     KeyWithoutSlot,
-    /// The server answers, but was not asked: the wait ended while earlier attempts of this client
-    /// were still waiting to be sent, or while the client paused because the server is slow.
+    /// The server works, but this attempt was never sent. The wait ended while earlier attempts of
+    /// this client were still queued, or while the client paused because the server is slow.
     Overloaded,
 }
 

@@ -93,7 +93,7 @@ impl fmt::Display for Loss {
     }
 }
 
-/// The text is complete, so there is no source.
+/// The message already includes the cause, so `source` returns `None`.
 impl std::error::Error for Loss {}
 
 /// Why a lease was not extended.
@@ -134,7 +134,7 @@ pub enum ExtendError {
     },
 }
 
-/// Why it could not be proved that a lease was held without a gap.
+/// Why `revalidate` could not confirm that a lease was held without interruption.
 ///
 /// ```
 /// # let client = tenure::blocking::Client::connect("memory://")?;
@@ -197,9 +197,9 @@ pub enum ReleaseError {
     /// An earlier release with the same token succeeded, and the lease was not lost before it.
     /// Another client may hold the lock now.
     ///
-    /// Servers remember a release by token, or of a resumed lease, for a minute. After that, and
-    /// after the release of a guard, they only know whether another client holds the lock:
-    /// [`ReleaseError::NotHeld`].
+    /// Servers remember a release for a minute, if it was made by lock token or on a resumed lease.
+    /// After that minute, or after the release of an ordinary guard, they only know whether another
+    /// client holds the lock, so the error is [`ReleaseError::NotHeld`].
     #[error("releasing {}: it was already released with the same token", named(Some(key)))]
     #[non_exhaustive]
     AlreadyReleased {

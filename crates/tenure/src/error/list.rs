@@ -22,8 +22,8 @@ pub enum ListError {
         /// What is wrong with it.
         reason: &'static str,
     },
-    /// Locks may be missing: a shard failed, or too many of several servers that vote. The locks
-    /// that were listed before are valid.
+    /// Locks may be missing from the list, since a shard failed, or too many servers of a quorum
+    /// did. The locks that were listed before this error are valid.
     #[error("the list of locks is incomplete: {}{}", errors.in_one_line(), hint(errors.iter()))]
     #[non_exhaustive]
     Incomplete {

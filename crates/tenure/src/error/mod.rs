@@ -2,8 +2,8 @@
 //!
 //! "Held by another", "unknown", "lost" and "bad input" never share a variant. Each variant says
 //! what remains on the servers. The text of an error is one complete line: the operation, the lock,
-//! the answer of each server, and what to try. So no error has a source that would repeat a part of
-//! its text, and `Debug` shows that text too, for an error that `main` returns.
+//! the answer of each server, and what to try. So no error has a `source` that would repeat a part
+//! of that text. `Debug` shows the same text, since it prints the error that `main` returns.
 //!
 //! * [`AcquireError`]: `TimedOut` says that another client holds the lock, `NoQuorum` that the
 //!   state is unknown. [`Lock::try_acquire`](crate::Lock::try_acquire) returns `None` if another
@@ -111,8 +111,8 @@ fn unconfirmed(doing: &str, errors: &NodeErrors) -> String {
 }
 
 /// Returns the advice for the most important of the errors, after a semicolon; empty if there is
-/// none. Errors that need a change come first, since waiting does not help while they last. A
-/// timeout comes last, since the other failures may have ended the request early.
+/// none. Errors that retrying cannot fix are the most important. A timeout is the least important,
+/// since the other failures may have cut the request short.
 fn hint<'a>(errors: impl IntoIterator<Item = &'a NodeError>) -> String {
     let hints = errors.into_iter().filter_map(|error| Some((error, error.hint()?)));
     let first = hints

@@ -8,7 +8,7 @@ use super::{NodeErrorKind, Remedy};
 
 /// The failure of one server: its error reply, or the reason why there was no reply.
 ///
-/// It never means contention: "held by another client" is an answer, not an error.
+/// It never means that the lock is busy: a server reports another holder with a normal reply.
 ///
 /// ```
 /// fn explain(error: &tenure::error::NodeError) {
@@ -54,7 +54,8 @@ impl NodeError {
         Self { is_store: true, ..Self::new(node, kind) }
     }
 
-    /// Creates the error for a foreign value at a derived key of the lock.
+    /// Creates the error for an unusable value at a key that is derived from the lock's key: its
+    /// queue, its job record or its fence key.
     pub(crate) fn of_fault(node: &Arc<str>, fault: FenceFault, lock: &LockKey) -> Self {
         let (kind, key) = match fault {
             FenceFault::Queue => (NodeErrorKind::QueueUnusable, wire::queue_key(lock)),
@@ -92,8 +93,8 @@ impl NodeError {
         Self { what: Some(what), ..self }
     }
 
-    /// Turns the refusal of a script for several locks into `WrongNode`, since the refusal may
-    /// concern only some of the locks. The sender then asks for each lock alone.
+    /// Changes the kind to `WrongNode`, for a refused batch of requests. The refusal may concern
+    /// only some of the batch's locks, and this kind makes the sender ask for each lock separately.
     pub(crate) fn of_batch(self) -> Self {
         Self { kind: NodeErrorKind::WrongNode, ..self }
     }
@@ -104,7 +105,7 @@ impl NodeError {
         self
     }
 
-    /// Replaces the usual remedy of the kind.
+    /// Replaces the remedy that this error has by default for its kind.
     pub(crate) fn remedied_by(self, remedy: Remedy) -> Self {
         Self { remedy, ..self }
     }
@@ -119,8 +120,8 @@ impl NodeError {
         self
     }
 
-    /// The time until the server votes again by itself, if that is known: until every lock that it
-    /// may have forgotten has expired.
+    /// The time until the server votes again by itself, if that is known. By then, every lock that
+    /// it may have forgotten has expired.
     #[must_use]
     pub const fn votes_in(&self) -> Option<Duration> {
         self.eligible_in
@@ -151,7 +152,8 @@ impl NodeError {
         let mut text = self.to_string();
         let mut cause = self.source();
         while let Some(error) = cause {
-            // Some causes repeat the text of the next one.
+            // Skip a cause whose text the message already ends with, since some errors include the
+            // text of their own cause.
             let error_text = error.to_string();
             if !text.ends_with(&error_text) {
                 text += &format!(": {error_text}");
@@ -161,7 +163,8 @@ impl NodeError {
         text
     }
 
-    /// Whether the caller's address or key is at fault, although only the server could show that.
+    /// Whether the error means that the caller's address or key is invalid, in a way that only the
+    /// server could detect.
     #[must_use]
     pub const fn is_bad_input(&self) -> bool {
         matches!(self.kind, NodeErrorKind::WrongAddress | NodeErrorKind::KeyWithoutSlot)
@@ -192,8 +195,8 @@ impl NodeError {
     }
 }
 
-/// The most characters of an error's cause that are shown. It is enough for a sentence with the
-/// longest path, which has 4 096 bytes.
+/// The greatest number of characters that are shown of an error's cause. It is enough for a
+/// sentence with the longest possible path, which has 4 096 bytes.
 const MAX_BEHIND: usize = 4_500;
 
 impl fmt::Display for NodeError {

@@ -8,8 +8,8 @@ use super::NodeError;
 
 /// The failures of servers: one error for each that failed, and at least one.
 ///
-/// The text of a single failure is that error's. The text of several lists all of them with their
-/// causes, so [`source`](Error::source) returns nothing.
+/// With a single failure, the text and the source are those of that error. With several, the text
+/// lists all of them with their causes, so [`source`](Error::source) returns nothing.
 ///
 /// ```
 /// fn is_worth_a_retry(errors: &tenure::error::NodeErrors) -> bool {
@@ -60,8 +60,8 @@ impl NodeErrors {
     }
 }
 
-/// Formats the errors with their causes as one line. The long explanation of a closed server is not
-/// repeated for the next ones, as it would be at the first use of a quorum.
+/// Formats the errors with their causes as one line. If consecutive servers are closed for the same
+/// reason, as at the first use of a quorum, only the first gets the long explanation.
 pub(super) fn in_one_line<'a>(errors: impl IntoIterator<Item = &'a NodeError>) -> String {
     let mut parts = Vec::new();
     let mut explained = None;

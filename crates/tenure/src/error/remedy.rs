@@ -1,20 +1,20 @@
-//! What can end the failure of a server.
+//! Classifies server failures by what must happen before a retry can succeed.
 
 use super::NodeErrorKind;
 
-/// What must happen before a failed request can succeed. Each error is classified once, and
-/// connections, retries and messages all follow that.
+/// What must happen before a failed request can succeed. Each error gets one remedy, which decides
+/// whether to reconnect, whether to retry, and what the message advises.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Remedy {
-    /// Nothing must change: the server did not accept how the connection was set up, and the next
-    /// connection is set up in another way.
+    /// Retrying is enough: the server rejected how the connection was set up, and the next
+    /// connection is set up differently.
     AskAgain,
-    /// Nothing must change: the connection had died while it was idle, and a new one is likely to
+    /// Retrying is enough: the connection had died while it was idle, and a new one is likely to
     /// work.
     Repeat,
     /// Time must pass.
     Wait,
-    /// A new connection may lead to a server that can serve.
+    /// A new connection may lead to a server that can handle the request, such as a new primary.
     Reconnect,
     /// Somebody must replace a password or a certificate, which the client then reads by itself.
     NewCredentials,
@@ -75,12 +75,13 @@ impl Remedy {
         }
     }
 
-    /// Whether the same client may succeed later.
+    /// Whether this client may succeed later without being reconfigured. That includes
+    /// `NewCredentials`, since the client reloads credentials by itself.
     pub(super) const fn permits_retry(self) -> bool {
         !self.needs_somebody() || matches!(self, Self::NewCredentials)
     }
 
-    /// Whether the failure lasts until somebody does something.
+    /// Whether the failure lasts until a person changes a setting or the credentials.
     pub(super) const fn needs_somebody(self) -> bool {
         !matches!(self, Self::AskAgain | Self::Repeat | Self::Wait | Self::Reconnect)
     }

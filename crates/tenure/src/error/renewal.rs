@@ -17,7 +17,7 @@ use super::{NodeError, NodeErrors};
 #[non_exhaustive]
 #[derive(Clone, Debug)]
 pub struct RenewalFailure {
-    /// The time from the first failing renewal to the errors of the last one.
+    /// The time from the first failed renewal until the latest one failed.
     pub failing_for: Duration,
     /// The errors of the last renewal.
     pub errors: NodeErrors,

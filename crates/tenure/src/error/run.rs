@@ -40,7 +40,8 @@ pub enum RunError<T> {
 }
 
 impl<T, E> RunError<Result<T, E>> {
-    /// Turns the output of work that can fail into the output of work that succeeded.
+    /// Unwraps the `Result` in the work's output, turning `RunError<Result<T, E>>` into
+    /// `RunError<T>`.
     ///
     /// # Errors
     ///
@@ -71,5 +72,5 @@ impl<T> fmt::Display for RunError<T> {
     }
 }
 
-/// The text is complete, so there is no source.
+/// The message already includes the cause, so `source` returns `None`.
 impl<T> Error for RunError<T> {}

@@ -6,7 +6,8 @@ use super::{BoxError, GuardError, RunError};
 
 /// Why work that can fail did not succeed under its lock.
 ///
-/// Unlike [`RunError`], it does not contain the work's output, so one `#[from]` serves every call.
+/// Unlike [`RunError`], it is not generic over the work's output. So your own error type needs only
+/// one `#[from]` conversion for all calls.
 ///
 /// ```
 /// use tenure::error::{RunError, WorkError};
@@ -37,15 +38,16 @@ impl WorkError {
     /// Whether the work has ended with [`GuardError::Refused`], so that its last `read`, `commit` or
     /// `fence` has written nothing. After any other loss, a write may have been stored.
     ///
-    /// Async work is dropped as soon as its lease is lost, often before such a call. To see each
-    /// refusal, hold a [`LockGuard`](crate::LockGuard) instead.
+    /// Async work is dropped as soon as its lease is lost, often before it makes a call that could
+    /// be refused. To see each refusal, hold a [`LockGuard`](crate::LockGuard) instead.
     #[must_use]
     pub fn is_refused(&self) -> bool {
         matches!(self, Self::Lock(RunError::Lost { loss, .. }) if loss.is_refusal())
     }
 
-    /// The error of a `read`, `commit` or `fence` that the work has passed on, unless that is a
-    /// refusal. Its [kind](GuardError::kind) tells an unknown outcome from bad input.
+    /// Returns the work's error if it is that of a `read`, `commit` or `fence`. A refusal is not
+    /// returned, since it is reported as a lost lease. The error's [kind](GuardError::kind) tells
+    /// an unknown outcome from bad input.
     ///
     /// ```
     /// use tenure::error::{ErrorKind, GuardError, WorkError};

@@ -1,4 +1,4 @@
-//! The resource's side of fencing.
+//! Lets a resource reject the writes of a holder whose fencing token is stale.
 
 use std::sync::{Mutex, PoisonError};
 
@@ -6,13 +6,14 @@ use tenure_core::{FencingToken, Token};
 
 /// A script for resources that live in Redis: sets a value unless the fencing token is stale.
 ///
-/// `KEYS`: 1 the resource, 2 the key that stores its largest fencing token with a digest of the
-/// token. `ARGV`: 1 the fencing token, 2 the token, 3 the value. Returns 1 if the value was set, 0
-/// if the fencing token was stale.
+/// `KEYS[1]` is the resource, and `KEYS[2]` stores its largest fencing token with a digest of the
+/// lock token. `ARGV` has the fencing token, the lock token and the value. Returns 1 if the value
+/// was set, and 0 if the fencing token was stale.
 ///
-/// **It does not make a read followed by a write safe.** It has no step before the read, so a
+/// **It does not make a read followed by a write safe.** It checks nothing before the read, so a
 /// paused holder's write can land between its successor's read and write, and be lost. It also
-/// cannot tell a repeated request from a new one. The lease's `read` and `commit` do both.
+/// cannot tell a repeated request from a new one. The lease's `read` and `commit` have neither
+/// flaw.
 #[deprecated(note = "it can lose an update; use the lease's `read` and `commit`")]
 pub const FENCED_SET: &str = include_str!("fenced_set.lua");
 

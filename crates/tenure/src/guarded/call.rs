@@ -1,4 +1,4 @@
-//! One read or commit in Redis: the call of `guarded.lua`, and the meaning of its reply.
+//! One guarded read or commit in Redis: builds the call of `guarded.lua`, and interprets its reply.
 
 use std::{sync::OnceLock, time::Duration};
 
@@ -17,11 +17,11 @@ use crate::{
     node::{DataRequest, MAX_DATA_SIZE, denies_key},
 };
 
-/// What to send for a read or a commit, and how to judge the answer.
+/// The keys and arguments of a guarded read or commit, with the methods that interpret its reply.
 #[derive(Debug)]
 pub(super) struct GuardedCall {
     pub(super) leases: Leases,
-    /// The first lock, which errors name.
+    /// The key of the first lease, which error messages show.
     pub(super) lock: LockKey,
     pub(super) keys: Vec<Vec<u8>>,
     pub(super) arguments: Vec<Vec<u8>>,
@@ -110,8 +110,8 @@ impl GuardedCall {
         self.receipt.is_some()
     }
 
-    /// Judges the reply to a commit. With `?replicas=N`, it also waits for the replicas, unless
-    /// they are known to have the commit.
+    /// Turns the reply to a commit into its result. With `?replicas=N`, it first waits for the
+    /// replicas, unless `is_replicated` says that they have the commit already.
     pub(super) async fn committed(
         &self,
         reply: &[u8],
@@ -119,8 +119,8 @@ impl GuardedCall {
     ) -> Result<(), GuardError> {
         let Some(receipt) = &self.receipt else { return Ok(()) };
         receipt.check_age()?;
-        // Wait for the replicas even after a failed command, whose error says that the earlier
-        // commands were applied.
+        // Wait for the replicas even if a command has failed, since `CommandFailed` tells the
+        // caller that the commands before it were applied.
         if !is_replicated {
             receipt.await_replicas().await.map_err(|why| self.unknown(&why))?;
         }
@@ -164,8 +164,9 @@ impl GuardedCall {
         })
     }
 
-    /// Whether to repeat the call while its slot migrates key by key. A script then runs only where
-    /// all its keys are, and a commit's receipt is nowhere yet.
+    /// Whether to retry a call that failed because its slot is migrating. That is true for
+    /// `MIGRATION_TIMEOUT` from the first such failure. During a migration, a script runs only on a
+    /// server that has all its keys, and no server has a new commit's receipt.
     pub(super) fn may_await_migration(&self) -> bool {
         let now = clock::now();
         now < *self.migration_end.get_or_init(|| now + MIGRATION_TIMEOUT)
@@ -179,8 +180,8 @@ impl GuardedCall {
     pub(super) fn unknown(&self, error: &str) -> GuardError {
         let error = Shown::new(without_full_stop(error)).at_most(2 * Shown::MAX);
         let reason = match self.receipt {
-            // The advice is to release first, since under this lease the commit could still arrive
-            // after a read.
+            // Advise a release before the read: while this lease lasts, the commit could still
+            // arrive and be applied after the read.
             Some(_) => format!(
                 "the commit may have been applied: {error}; to find out, release the lock, acquire \
                  it again, and read"
@@ -190,9 +191,9 @@ impl GuardedCall {
         unavailable(&self.lock, reason)
     }
 
-    /// Returns the error for a server that does not have the grant. Either a lease has ended, or
-    /// the call went to the wrong server; the lock's own server is asked which. `knows_lock` says
-    /// whether the data's server has any trace of the lock.
+    /// Returns the error for a data server that does not have the grant. Either a lease has ended,
+    /// or the call went to the wrong server, so this asks the lock's own server to find out.
+    /// `knows_lock` says whether the data's server has any trace of the lock.
     async fn explain_missing_grant(&self, knows_lock: bool) -> GuardError {
         let mut are_all_held = true;
         for lease in self.leases.all() {
@@ -228,8 +229,9 @@ impl GuardedCall {
 /// Asks the lock's server whether the lease is lost. Returns `Some(Some(reason))` if it is,
 /// `Some(None)` if the server still has the grant, and `None` without an answer.
 ///
-/// It only inspects the lock. A renewal would report the loss before this call returns, and
-/// [`Lock::run`](crate::Lock::run) would then drop the work instead of passing on the refusal.
+/// It inspects the lock instead of renewing it. A failed renewal would signal the loss before the
+/// guarded call returns, and [`Lock::run`](crate::Lock::run) would then drop the work before it
+/// sees the refusal.
 async fn loss_at_server(lease: &Lease) -> Option<Option<LossReason>> {
     let inspect = ops::Inspect { key: lease.key().clone(), allow_stale: false };
     // Any value will do for `max_ttl`, since only a quorum uses it.
@@ -264,16 +266,16 @@ pub(super) fn word(value: impl ToString) -> Vec<u8> {
     value.to_string().into_bytes()
 }
 
-/// The most commands in one read or commit. The server does nothing else during a call, not even
-/// the renewal of its lease.
+/// The greatest number of commands in one read or commit. The server does nothing else during the
+/// call, so a long one would delay even the renewal of the caller's lease.
 const MAX_COMMANDS: usize = 10_000;
 
 /// The shortest time limit of a call: a Redis client may need seconds to reconnect, however short
 /// the TTL is.
 const MIN_TIME_LIMIT: Duration = Duration::from_secs(5);
 
-/// How long a call is retried while its slot migrates: as long as the lock's own requests. Most
-/// migrations take milliseconds.
+/// How long a call is retried while its slot migrates. The lock's own requests are retried for the
+/// same time, and most migrations take only milliseconds.
 const MIGRATION_TIMEOUT: Duration = Duration::from_secs(2);
 
 const SCRIPTS: &str = "read and commit need a server that runs their Lua script; at Alibaba Cloud, \

@@ -5,7 +5,7 @@ use tenure_core::{Shown, topology::Slot, wire};
 use super::leases::{Leases, invalid, unavailable};
 use crate::{error::GuardError, node::KeySpace};
 
-/// Checks that one server can have all locks and these keys.
+/// Checks that the keys in `data` and the keys of all `leases` are certain to be on one server.
 pub(super) async fn check_colocation(leases: &Leases, data: &[Vec<u8>]) -> Result<(), GuardError> {
     for lease in leases.all() {
         let lock = lease.key();
@@ -43,8 +43,8 @@ pub(super) async fn check_colocation(leases: &Leases, data: &[Vec<u8>]) -> Resul
             }
         }
     }
-    // Check the leases again: asking the server takes time, and a lease whose engine has gone is
-    // lost.
+    // Check the leases again, since one may have been lost while the server was asked. This also
+    // catches a lease whose engine has gone, at which the loop stopped early.
     leases.check().map(drop)
 }
 

@@ -15,9 +15,10 @@ use crate::{blocking::block_on, error::GuardError};
 /// The Redis data that a lock protects, in the lock's database and with its login.
 /// [`Lease::data`](crate::Lease::data) returns it, and [the module](crate::data) has an example.
 ///
-/// Calls follow the lock through restarts and failovers. They end after the TTL, but no sooner than
-/// 5 s, and are retried for at most a minute. A request and a reply may each have 32 MiB. In a
-/// cluster or behind a proxy, each key needs the lock's hash tag.
+/// Calls go to the lock's current primary, also after a restart or a failover. A call times out
+/// after the lock's TTL or 5 s, whichever is longer, and is retried for at most a minute. A request
+/// and a reply may each have 32 MiB. In a cluster or behind a proxy, each key needs the lock's hash
+/// tag.
 #[derive(Clone, Debug)]
 pub struct Data(pub(super) Leases);
 
@@ -27,11 +28,11 @@ impl Data {
     ///
     /// # Errors
     ///
-    /// [`GuardError::Refused`] if the lease has ended. [`GuardError::Invalid`] for a reader or a
-    /// permit, a lock that is not on one Redis primary, a key that may be elsewhere, a command that
-    /// is no permitted read, and a reply that is too large or does not fit `T`, such as a missing
-    /// value for a number. [`GuardError::Unavailable`] if the server gives no answer, and after a
-    /// commit with an unknown outcome.
+    /// [`GuardError::Refused`] if the lease has ended. [`GuardError::Invalid`] if the lease is a
+    /// reader's or a permit, the lock is not on one Redis primary, or the key may be on another
+    /// server. It is also `Invalid` if the command is not a permitted read, or the reply is too
+    /// large or does not fit `T`, as when a number is missing. [`GuardError::Unavailable`] if the
+    /// server gives no answer, or an earlier commit has an unknown outcome.
     ///
     /// # Cancel safety
     ///
@@ -70,8 +71,8 @@ impl Data {
     ///
     /// # Errors
     ///
-    /// Those of [`Data::read`]. One failing read fails the call, and the error names it.
-    /// [`GuardError::Invalid`] also without a command, and for more than 10 000.
+    /// Those of [`Data::read`]. If one read fails, the whole call fails, and the error names that
+    /// read. [`GuardError::Invalid`] also if there is no command, or more than 10 000.
     ///
     /// # Cancel safety
     ///
@@ -105,8 +106,9 @@ impl Data {
     /// Runs the commands in one step and at most once, if the server still has this grant. Each
     /// command writes one key, and gets no reply. The commits of one grant run one at a time.
     ///
-    /// With `?replicas=N`, the commit succeeds only once the replicas have it. Otherwise a failover
-    /// can forget a commit, even the first of two, so commit once in each hold.
+    /// With `?replicas=N`, the commit succeeds only once the replicas have it. Without that
+    /// setting, a failover can lose a commit. It can even lose the first of two, so commit only
+    /// once in each hold.
     ///
     /// # Errors
     ///
@@ -118,8 +120,8 @@ impl Data {
     ///
     /// # Cancel safety
     ///
-    /// A commit that was sent may still be applied, but not after the release. Its outcome is
-    /// unknown.
+    /// If the future is dropped, the outcome is unknown. A commit that was sent may still be
+    /// applied, but not after the lock is released.
     pub fn commit<C: IntoIterator<Item = Command>>(
         &self,
         commands: C,

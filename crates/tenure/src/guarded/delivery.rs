@@ -36,8 +36,8 @@ impl<'a> Delivery<'a> {
             lock: call.lock.clone(),
             request: call.encode()?,
             silence_limit: FIRST_SILENCE_LIMIT,
-            // Send within half of the receipt's TTL. The other half is left for the request to
-            // reach the server.
+            // Stop resending after at most half of the receipt's TTL, so that the last copy has the
+            // other half to reach the server before the receipt expires.
             send_by: now + call.time_limit().min(CommitReceipt::TTL / 2),
             deadline: now + call.time_limit(),
             needs_new_connection: false,
@@ -59,7 +59,7 @@ impl<'a> Delivery<'a> {
         self.may_have_written
     }
 
-    /// Whether the replicas have confirmed the commit together with its reply.
+    /// Whether the reply to the commit already showed that enough replicas have it.
     pub(super) const fn is_replicated(&self) -> bool {
         self.is_replicated
     }
@@ -100,8 +100,8 @@ impl<'a> Delivery<'a> {
                     (2 * self.attempt.silence_limit).min(CommitReceipt::TTL);
             }
             engine.ask(|reply| Command::Sleep { until, reply }).await;
-            // Stop if the lease has ended, unless an attempt may have written: a retry can then
-            // still find the receipt, and report the success.
+            // Stop if the lease has ended. But if an earlier attempt may have written, go on: a
+            // retry can still find that attempt's receipt, and report success.
             if !self.may_have_written {
                 self.call.leases.check()?;
             }
@@ -112,8 +112,9 @@ impl<'a> Delivery<'a> {
     async fn send(&mut self, engine: &Engine) -> Option<Result<DataReply, NodeError>> {
         let before = self.may_have_written;
         if before {
-            // Do not ask for replicas: a resent commit that finds its receipt writes nothing, so
-            // `WAIT` would succeed without a replica.
+            // An earlier attempt may have written, so send no `WAIT`. A resent commit that finds
+            // its receipt writes nothing, and `WAIT` would then succeed even if no replica has the
+            // commit.
             self.attempt.replicas = 0;
         }
         self.may_have_written = self.call.is_commit();
@@ -130,12 +131,14 @@ impl<'a> Delivery<'a> {
         Some(answer)
     }
 
-    /// Handles a server's rejection of the call. Returns `Ok` to retry once on a new connection if
-    /// the server lacks the grant, since an old connection may lead to a former primary.
+    /// Handles a server's rejection of the call. Returns `Ok` if the call should be retried on a
+    /// new connection. That happens once, if the server lacks the grant and the lease was not found
+    /// to be lost, since the old connection may lead to a former primary.
     async fn judge_rejection(&mut self, error_text: &str) -> Result<(), GuardError> {
         let lacks_grant = matches!(code_and_error_text(error_text).0, "NOTHELD" | "NOLOCK");
         let error = if self.may_have_written {
-            // This server may not be the one that got the earlier attempt.
+            // An earlier attempt may have been applied on another server, so this rejection leaves
+            // the outcome unknown.
             self.call
                 .unknown(&format!("there was no answer, and the retry has failed: {error_text}"))
         } else {
@@ -149,8 +152,9 @@ impl<'a> Delivery<'a> {
         Ok(())
     }
 
-    /// Whether the error is likely to pass soon, so that the call should be retried. A holder
-    /// should not keep its lock while it waits for an operator.
+    /// Whether the error is likely to end soon, so that the call should be retried. A server that
+    /// is out of memory, cannot save or has too few replicas may need an operator, and the caller
+    /// should not keep its lock from others meanwhile.
     fn may_pass(&self, error: &NodeError) -> bool {
         use NodeErrorKind as Kind;
         match error.kind() {
@@ -204,15 +208,15 @@ impl<'a> Delivery<'a> {
     }
 }
 
-/// How long the first attempt waits on a silent connection. It leaves time for two more attempts
-/// within the shortest time limit of a call.
+/// How long the first attempt waits for a connection that sends nothing. It leaves time for two
+/// more attempts within the shortest time limit of a call.
 const FIRST_SILENCE_LIMIT: Duration = Duration::from_secs(1);
 
 /// How long a call is retried while the server is at its client limit. It outlasts a burst of short
 /// connections.
 const CLIENT_LIMIT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The shortest pause between retries. The pauses equal those of the lock's own connection, so that
+/// The shortest pause between retries. The lock's own connection has the same backoff, so that
 /// after an outage the data is reachable as soon as the locks are.
 const MIN_PAUSE: Duration = Duration::from_millis(5);
 const MAX_PAUSE: Duration = Duration::from_millis(250);

@@ -20,7 +20,7 @@ use crate::{
     lock::{LockSetGuard, PeriodRun, ReentrantGuard, ReentrantSetGuard},
 };
 
-/// A statement that runs in a transaction, for [`Lease::fence_with`].
+/// The future of one SQL statement, which the closure of [`Lease::fence_with`] returns.
 type RunningSql<'a, E> = Pin<Box<dyn Future<Output = Result<Option<i64>, E>> + Send + 'a>>;
 
 /// Data in Redis and in SQL. The manual's page on fencing has complete recipes.
@@ -58,8 +58,9 @@ impl Lease {
         self.alone().read(connection, command).await
     }
 
-    /// [`Data::commit`] over a connection of your own, with the conditions of [`read`](Self::read).
-    /// tenure neither reconnects it, nor orders its commits.
+    /// [`Data::commit`] over a connection of your own, which must meet the conditions of
+    /// [`read`](Self::read). tenure does not reconnect that connection, and does not make its
+    /// commits run one at a time.
     ///
     /// # Errors
     ///
@@ -105,10 +106,11 @@ impl Lease {
     ///
     /// # Errors
     ///
-    /// Roll the transaction back after each of these. [`GuardError::Refused`] if the lease has
-    /// ended. [`GuardError::Invalid`] for a reader or a permit, autocommit, a missing table or
-    /// permission, and a closure that hides rows or errors. [`GuardError::Unavailable`] has any other
-    /// error of `run`, and in MySQL reports a transaction that has read too early.
+    /// Roll the transaction back after any error. [`GuardError::Refused`] if the lease has ended.
+    /// [`GuardError::Invalid`] for a reader or a permit, autocommit, a missing table or permission,
+    /// and a closure that hides rows or errors. [`GuardError::Unavailable`] for any other error of
+    /// `run`, and in MySQL for a transaction that took its snapshot before the previous holder's
+    /// commit.
     ///
     /// # Cancel safety
     ///
@@ -139,9 +141,9 @@ impl Lease {
         self.alone().fence(dialect, run).await
     }
 
-    /// Like [`fence`](Self::fence), but lends the transaction to the closure. So the future is
-    /// `Send`, as a spawned task needs. The compiler cannot prove that for an async closure that
-    /// captures a reference.
+    /// Like [`fence`](Self::fence), but passes the transaction to the closure as an argument. That
+    /// makes the future `Send`, as a spawned task needs. With `fence`, the closure captures a
+    /// reference to the transaction, and the compiler cannot prove that it is `Send`.
     ///
     /// # Errors
     ///
@@ -359,7 +361,7 @@ macro_rules! async_methods {
     };
 }
 
-/// Defines the blocking methods under these names.
+/// Defines the blocking methods for a guard. The second form gives them other names.
 macro_rules! blocking_methods {
     ($guard:ty, |$this:ident| $leases:expr) => {
         blocking_methods!($guard, |$this| $leases, data, read, commit, fence);
@@ -438,8 +440,8 @@ blocking_methods!(blocking::PeriodRun, |run| [run.lease()]);
 blocking_methods!(blocking::ReentrantGuard, |guard| [guard.lease()]);
 blocking_methods!(blocking::LockSetGuard, |set| set.leases());
 blocking_methods!(blocking::ReentrantSetGuard, |set| set.leases());
-// Blocking work gets the same lease types as async work, so their blocking methods need other
-// names.
+// Blocking and async work share the types `Lease` and `Leases`, so their blocking methods need the
+// suffix `_blocking`.
 blocking_methods!(
     Lease,
     |lease| slice::from_ref(lease),

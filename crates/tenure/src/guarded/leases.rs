@@ -27,7 +27,8 @@ impl Leases {
     #[must_use]
     pub fn new(leases: &[Lease]) -> Self {
         let mut leases = leases.to_vec();
-        // Transactions lock their rows in this order, so they do not deadlock.
+        // Sort by key. All SQL transactions then lock their rows of `tenure_fences` in the same
+        // order, and cannot deadlock.
         leases.sort_by(|a, b| a.key().cmp(b.key()));
         leases.dedup_by(|a, b| a.key() == b.key() && a.token() == b.token());
         Self(leases)

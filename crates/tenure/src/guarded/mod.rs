@@ -1,8 +1,9 @@
 //! Reads and writes that succeed only under a lease.
 //!
-//! [`RedisCall`] and [`SqlFence`] have the checks, and do no I/O on the user's connections. So the
-//! methods of the guards and the bindings for other languages only send what they are given.
-//! [`Data`] sends the same `GuardedCall` over the engine's connections instead.
+//! [`RedisCall`] and [`SqlFence`] build the requests and check the replies, but do no I/O on the
+//! user's connections. The guards' methods and the bindings for other languages only have to send
+//! those requests. [`Data`] builds the same request as `RedisCall`, but sends it over the engine's
+//! connections.
 
 mod call;
 mod colocation;

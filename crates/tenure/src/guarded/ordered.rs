@@ -67,14 +67,15 @@ async fn read(leases: &Leases, commands: Vec<Vec<Vec<u8>>>) -> Result<Reply, Gua
 ///
 /// # Cancel safety
 ///
-/// A commit that was sent may still be applied, and all further calls fail.
+/// If the future is dropped, a commit that was sent may still be applied, and all further calls
+/// under these leases fail.
 pub async fn commit_data(leases: &Leases, commands: Vec<Vec<Vec<u8>>>) -> Result<(), GuardError> {
     check_no_doubt(leases)?;
-    // Check before taking the commit mutexes: in a forked child, nobody would unlock one that a
-    // commit of the parent held.
+    // Check the leases before taking the commit mutexes. In a forked child this fails, where
+    // waiting for a mutex that was locked at the fork would hang forever.
     leases.check()?;
-    // Take each lease's commit mutex. All sets have their leases in the order of the keys, so two
-    // commits cannot deadlock.
+    // Take each lease's commit mutex, so that its commits run one at a time. `Leases` is always
+    // sorted by key, so two commits cannot deadlock.
     let mut turns = Vec::new();
     for lease in leases.all() {
         // Exempt from tokio's cooperative scheduling budget, as in `Engine::ask`.
@@ -94,7 +95,8 @@ pub async fn commit_data(leases: &Leases, commands: Vec<Vec<Vec<u8>>>) -> Result
 }
 
 /// Fails if an earlier commit under one of the leases has an unknown outcome. Call it before all
-/// other checks, whose errors would invite a repeat of work that may be stored.
+/// other checks: their errors tell the caller to repeat the work, which that commit may have stored
+/// already.
 fn check_no_doubt(leases: &Leases) -> Result<(), GuardError> {
     const REASON: &str =
         "an earlier commit may have been applied; release the lock, acquire it again, and read";

@@ -1,5 +1,5 @@
-//! The receipt of a commit: a key by which a resent request, and the lock's client, can tell that
-//! the commit has run.
+//! The receipt of a commit: a key that shows that the commit has run. It keeps a resent commit from
+//! running twice, and lets the client confirm the commit's replication.
 
 use std::{error::Error as _, sync::Arc, time::Duration};
 
@@ -14,8 +14,9 @@ pub(super) struct CommitReceipt {
     id: u64,
     /// The earliest time at which the receipt may expire on the server.
     end: Timestamp,
-    /// With `?replicas=N`: the lease whose client confirms the commit, and its primary from before
-    /// the commit. A receipt can migrate without its data, so only that server's answer counts.
+    /// Set only with `?replicas=N`: the lease whose client confirms the commit, and the name of the
+    /// lock's primary before the commit. Only that server's answer is trusted, since a slot
+    /// migration can move the receipt without the data.
     confirmer: Option<(Lease, Arc<str>)>,
     /// How many replicas must confirm the commit: the `?replicas=N` of the client in `confirmer`,
     /// or else 0.
@@ -44,7 +45,8 @@ impl CommitReceipt {
             confirmer = Some((lease.clone(), owner));
             replicas = engine.replicas();
         }
-        // The search above skips a closed client. Its leases are lost, so this check refuses them.
+        // Check the leases again, since the search for the highest `replicas` has skipped closed
+        // clients. A closed client's leases are lost, so the commit is refused here.
         leases.check()?;
         Ok(Self { lock: lock.clone(), id, end: clock::now() + Self::TTL, confirmer, replicas })
     }
@@ -53,8 +55,8 @@ impl CommitReceipt {
         wire::receipt_key(&self.lock, self.id)
     }
 
-    /// Fails if the receipt may have expired. Without the receipt, a resent commit may have been
-    /// applied again, or refused.
+    /// Fails if the receipt may have expired. The reply cannot be trusted then: a resent commit may
+    /// have run a second time, or been refused although its first copy ran.
     pub(super) fn check_age(&self) -> Result<(), GuardError> {
         if clock::now() >= self.end {
             let reason = "the commit took over two minutes, so it may have been applied twice, or \
@@ -68,8 +70,8 @@ impl CommitReceipt {
     /// With `?replicas=N`, waits until the replicas have the commit. The error says why they have
     /// not confirmed it.
     ///
-    /// It writes to the receipt. A renewal of the lease would not do, since it also succeeds at a
-    /// new primary that lacks the commit.
+    /// It writes to the receipt, and waits until that write is replicated. Renewing the lease
+    /// instead would not do, since that also succeeds at a new primary that lacks the commit.
     pub(super) async fn await_replicas(&self) -> Result<(), String> {
         const CLOSED: &str = "the lock's client was closed before the replicas had confirmed it";
         const MOVED: &str = "the lock's primary does not have it, or has changed meanwhile, as in a \

@@ -62,8 +62,8 @@ async fn send(call: &RedisCall, mut connection: impl Connection) -> Result<Value
     loop {
         let mut command = Cmd::new();
         command.arg(call.request());
-        // A blocking connection completes the query in the first poll, so only its own timeout
-        // applies.
+        // The time limit cannot interrupt a blocking connection, which completes the query in the
+        // first poll. Only that connection's own timeout applies.
         let answer = tokio::select! {
             biased;
             answer = connection.query(&command) => answer,
@@ -82,13 +82,15 @@ async fn send(call: &RedisCall, mut connection: impl Connection) -> Result<Value
 fn words(command: &Cmd) -> Vec<Vec<u8>> {
     let word = |argument: Arg<&[u8]>| match argument {
         Arg::Simple(bytes) => bytes.to_vec(),
-        // The cursor of a scan, which the script refuses by its name.
+        // This is the cursor of a scan command. Its value does not matter, since the script refuses
+        // such commands by their name.
         _ => Vec::new(),
     };
     command.args_iter().map(word).collect()
 }
 
-/// A server's error as the server wrote it, or else the client's own message.
+/// Returns the text of an error: as the server wrote it, or the message of the `redis` crate if the
+/// error has no server's code.
 fn line(error: &RedisError) -> String {
     match error.code() {
         Some(code) => format!("{code} {}", error.detail().unwrap_or_default()),

@@ -13,7 +13,7 @@ use tenure_core::script::Answer;
 pub enum Reply {
     /// The key, the field or the member is missing.
     Nil,
-    /// A count, a TTL, or 0 or 1 for a test.
+    /// A count, a TTL, or 0 or 1 from a command such as `EXISTS`.
     Integer(i64),
     /// A value, a score, or the name of a type.
     Bytes(Vec<u8>),

@@ -1,4 +1,4 @@
-//! The meaning of a driver's error during a fence.
+//! Interprets the errors that a SQL driver returns while a transaction is being fenced.
 //!
 //! `go/internal/sqlfence/errors.go` has the same rules.
 //!
@@ -35,7 +35,8 @@ impl SqlError {
         &self.0
     }
 
-    /// Whether a statement has failed because a transaction is open.
+    /// Whether the error says that the statement is not allowed inside a transaction, which shows
+    /// that one is open.
     pub(super) fn proves_transaction(&self) -> bool {
         self.has_code(&["1568"])
             || self.says(&["characteristics can't be changed", "changed inside a transaction"])
@@ -51,7 +52,7 @@ impl SqlError {
         self.has_code(&["1305"]) || self.says(&["does not exist", "no such savepoint"])
     }
 
-    /// What to change, if no retry can help.
+    /// Returns advice on what the user must change, if the error is one that no retry can fix.
     pub(super) fn remedy(&self) -> Option<String> {
         let names_table = self.says(&["tenure_fences"]);
         let is_missing = self.says(&["does not exist", "doesn't exist", "no such table"]);
@@ -77,7 +78,7 @@ impl SqlError {
     }
 
     /// Whether the message has one of these error codes as a separate word. A number after a colon
-    /// or a dot does not count, since it may be part of an address.
+    /// or a dot is ignored, since it may be part of an address.
     fn has_code(&self, codes: &[&str]) -> bool {
         let is_separator = |letter: char| !letter.is_alphanumeric() && !":.-".contains(letter);
         self.0.split(is_separator).any(|word| codes.contains(&word.trim_end_matches([':', '.'])))

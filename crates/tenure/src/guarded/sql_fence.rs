@@ -3,9 +3,9 @@
 //! Each lock has a row in `tenure_fences`. A transaction locks that row until its end, and stores
 //! its holder's fencing token there, unless a later holder has been there before.
 //!
-//! The user's function runs the statements, and may get that wrong: it may use a pool, return no
-//! rows or swallow errors. So a fence succeeds only on a random number that the last statement
-//! computes, and only if the earlier ones have run in the same transaction.
+//! The user's function runs the statements, and may do so wrongly: it may use a pool, return no
+//! rows or swallow errors. To detect that, the last statement must return a random number, the
+//! nonce. It does so only if the earlier statements have run in the same transaction.
 
 use std::collections::VecDeque;
 
@@ -23,26 +23,27 @@ use crate::{
     platform::random,
 };
 
-/// The statements of one fence, and how to judge their results.
+/// The state of fencing one transaction: it hands out the statements one by one, and checks their
+/// results.
 #[derive(Debug)]
 pub struct SqlFence {
     leases: Leases,
-    /// The first lock, which errors name.
+    /// The key of the first lease, which error messages show.
     lock: LockKey,
     dialect: Dialect,
     rows: Vec<FenceRow>,
     nonce: i64,
     steps: VecDeque<FenceStep>,
-    /// An extra SQL condition for the verdict statements, which proves that all statements ran in
-    /// one open transaction; empty if none is needed.
+    /// An extra SQL condition for the final statement of each row. It holds only if all statements
+    /// ran in one open transaction, and is empty if no such check is needed.
     condition: String,
 }
 
 /// One statement of a fence. A `usize` is an index into the fence's rows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum FenceStep {
-    /// Reads this SQL expression, a stamp that identifies the transaction. Each verdict checks that
-    /// it still has the same value.
+    /// Reads the value of this SQL expression, which identifies the transaction. Each `ReadVerdict`
+    /// step checks that the value is still the same.
     ReadStamp(&'static str),
     LockRows,
     ReadTurn(usize),
@@ -126,8 +127,8 @@ impl SqlFence {
             _ => {}
         }
         if self.steps.is_empty() {
-            // Check the leases again, now that the rows are locked: the table shows no later holder
-            // if that holder has rolled back, or if its row was deleted.
+            // Check the leases again, now that the rows are locked. The table alone may miss a
+            // later holder: that holder may have rolled back, or its row may have been deleted.
             self.leases.check()?;
         }
         Ok(())
@@ -176,8 +177,9 @@ impl SqlFence {
         }
     }
 
-    /// Decodes the result of a `SELECT`: returns what the statement has added to the nonce. Fails
-    /// if the row has a later holder, or if the value cannot be that statement's result.
+    /// Decodes the result of a `SELECT`, which is normally the nonce plus a number, and returns
+    /// that number. Fails if the result is a later holder's negated fencing token, or cannot have
+    /// come from the statement.
     fn number_in(&self, first_value: Option<i64>, row: usize) -> Result<i64, GuardError> {
         let row = self.row(row);
         let value = first_value.unwrap_or_default();
@@ -191,10 +193,10 @@ impl SqlFence {
         Ok(number)
     }
 
-    /// Returns the error for a row that has a later holder's fencing token, `token`. That is
-    /// usually a lost lease. But a fencing token is roughly the time of its grant in microseconds,
-    /// and one from the future refuses every holder until that time. A retry would not help, so the
-    /// error then says how to reset the row.
+    /// Returns the error for a row that has a later holder's fencing token, `token`. Usually the
+    /// lease is lost. But a fencing token is roughly its grant's time in microseconds, so a wrong
+    /// clock can store one that blocks every holder until that time. If `token` is far in the
+    /// future, the error therefore says how to reset the row.
     fn superseded(&self, row: &FenceRow, token: u64) -> GuardError {
         let latest_known = clock::node_time().wall_us.max(row.lease.fencing_token().get());
         let minutes_ahead = token.saturating_sub(latest_known) / 60_000_000;
@@ -231,19 +233,20 @@ impl SqlFence {
 fn steps(dialect: Dialect, rows: usize) -> VecDeque<FenceStep> {
     let mut steps = VecDeque::from([FenceStep::LockRows]);
     match dialect {
-        // Read the stamp before the write, since some libraries commit after each write, and only
-        // then.
+        // Read the transaction's stamp before the write. Some libraries commit after each write but
+        // not after reads, and the stamp then changes, which reveals them.
         Dialect::PostgreSql => steps.push_front(FenceStep::ReadStamp(sql::START_STAMP)),
-        // A write sees the current row, but under REPEATABLE READ the transaction's reads see its
-        // snapshot. So the write that claims the row compares the two, by the counter `turn`, which
-        // each fence raises. The probe is a test write: only an open transaction, on a table that
-        // has transactions, can undo it.
+        // Under REPEATABLE READ, reads see the transaction's snapshot, which may predate the
+        // previous holder's commit. So read the counter `turn`, which each fence raises, from the
+        // snapshot; the claim later compares it with the current row. Then make a test write and
+        // roll it back, which works only in an open transaction on a transactional table.
         Dialect::MySql => {
             steps.extend((0..rows).map(FenceStep::ReadTurn));
             steps.extend([FenceStep::Savepoint, FenceStep::Probe(0), FenceStep::RollBackProbe]);
         }
-        // Test for a transaction after the write, since some drivers begin one only then. The
-        // savepoint detects a function that uses a new transaction for each statement.
+        // Test for an open transaction only after the write, since some drivers begin one at the
+        // first write. Releasing the savepoint then fails if the user's function runs each
+        // statement in a new transaction.
         Dialect::Sqlite => {
             steps.extend([FenceStep::MustFail, FenceStep::Savepoint, FenceStep::Release]);
         }
@@ -257,13 +260,13 @@ fn steps(dialect: Dialect, rows: usize) -> VecDeque<FenceStep> {
     steps
 }
 
-/// The smallest nonce; all are below twice this value. So no count of rows comes near a nonce, and
-/// JavaScript's numbers hold each answer exactly.
+/// The smallest nonce; every nonce is below twice this value. That is too large to be confused with
+/// a count of rows, and small enough for JavaScript's numbers to hold each result exactly.
 const MIN_NONCE: u64 = 1 << 48;
 const MAX_TURN: i64 = 1 << 40;
 
-/// From how many minutes ahead of the clocks a stored fencing token is blamed on a wrong clock.
-/// Working clocks differ by less.
+/// If a stored fencing token is at least this many minutes in the future, it is assumed to come
+/// from a wrong clock. Working clocks differ by less.
 const MAX_MINUTES_AHEAD: u64 = 10;
 
 const NO_TRANSACTION: &str = "the statements did not run in one open transaction, as in autocommit \

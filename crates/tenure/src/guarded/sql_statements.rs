@@ -1,7 +1,8 @@
 //! The table `tenure_fences`, and the statements of a fence in each dialect.
 //!
-//! Only digits and hex digits enter the statements, so no driver's style of parameters matters.
-//! `go/internal/wire/sql.go` has the same ones.
+//! The only values in the statements are decimal and hex digits. They are written into the text, so
+//! a driver's syntax for parameters does not matter. `go/internal/wire/sql.go` has the same
+//! statements.
 
 use std::fmt::Write as _;
 
@@ -10,7 +11,8 @@ use sha2::{Digest as _, Sha256};
 use super::leases::digest;
 use crate::guard::Lease;
 
-/// Creates the table that [`Lease::fence`] needs, in any [`Dialect`]. Only MySQL reads the comment.
+/// The statement that creates the table for [`Lease::fence`], in any [`Dialect`]. The SQL comment
+/// at its end selects InnoDB in MySQL, and other databases ignore it.
 pub const FENCE_TABLE: &str = "CREATE TABLE IF NOT EXISTS tenure_fences (name CHAR(64) PRIMARY \
                                KEY, fence BIGINT NOT NULL, holder CHAR(40) NOT NULL, turn BIGINT \
                                NOT NULL) /*! ENGINE=InnoDB */";
@@ -35,11 +37,12 @@ pub enum Dialect {
     Sqlite,
 }
 
-/// What a lease stores in the table.
+/// A lease's row in the table `tenure_fences`.
 #[derive(Debug)]
 pub(super) struct FenceRow {
     pub(super) lease: Lease,
-    /// The key's SHA-256, so that neither its length nor the collation matters.
+    /// The SHA-256 of the lock's key, in hex, so that neither the key's length nor the column's
+    /// collation matters.
     name: String,
     fence: u64,
     holder: String,
@@ -58,18 +61,19 @@ impl FenceRow {
         Self { lease: lease.clone(), name, fence, holder: digest(lease), seen_turn: -1 }
     }
 
-    /// Returns a statement that selects the negated fencing token of a later holder, or else
-    /// `nonce` plus the row's `turn`.
+    /// Returns a statement that selects `nonce` plus the row's counter `turn`. If the row has a
+    /// later holder, it selects that holder's negated fencing token instead.
     pub(super) fn read_turn(&self, nonce: i64) -> String {
         self.select(nonce, "turn", -1, &self.source())
     }
 
-    /// Returns a statement that selects `nonce` plus the transaction's stamp. It names the row, so
-    /// that a sharded database asks the server that will give the verdict.
+    /// Returns a statement that selects `nonce` plus `stamp`, an expression that identifies the
+    /// transaction. It mentions this lock's row, so that a sharded database runs it on the same
+    /// server as the final statement.
     pub(super) fn read_stamp(&self, nonce: i64, stamp: &str) -> String {
-        // Use a locking read, since a pooler may send a plain read to a standby, whose transaction
-        // has another stamp. No `fence` is negative, so this locks no row for which the write could
-        // wait, if the user's function uses two connections.
+        // Use `FOR UPDATE`, since a pooler may send a plain read to a standby, whose transaction
+        // has another stamp. `fence < 0` matches no row, so nothing is locked. A row lock could
+        // block the later write, if the user's function runs that on a second connection.
         let read = format!("SELECT 1 FROM {} AND fence < 0 FOR UPDATE SKIP LOCKED", self.source());
         format!("SELECT {nonce} + {stamp} AS tenure FROM (SELECT COUNT(*) FROM ({read}) g) f")
     }
@@ -84,22 +88,24 @@ impl FenceRow {
         )
     }
 
-    /// Returns a test write that [`ROLL_BACK_PROBE`] must undo, which only an open transaction can.
-    /// It adds 2 to `turn`, so its result differs from that of a claim.
+    /// Returns a test write, which [`ROLL_BACK_PROBE`] can undo only in an open transaction. It
+    /// adds 2 to `turn`, where the real write adds 1, so the final statement notices if it was not
+    /// undone.
     pub(super) fn probe_in_mysql(&self) -> String {
         format!("UPDATE tenure_fences SET turn = turn + 2 WHERE name = '{}'", self.name)
     }
 
-    /// Returns the final statement for this row. It selects the negated fencing token of a later
-    /// holder, or else `nonce` plus a verdict, such as `FENCED`. Except on SQLite, the row must
-    /// also meet `condition`.
+    /// Returns the final statement for this row. It selects `nonce` plus a verdict, such as
+    /// `FENCED`. If the row has a later holder, it selects that holder's negated fencing token
+    /// instead. Except on SQLite, `FENCED` also requires `condition`.
     pub(super) fn read_verdict(&self, dialect: Dialect, nonce: i64, condition: &str) -> String {
         let Self { fence, seen_turn, .. } = self;
         let mut source = self.source();
         let (cases, without_row) = match dialect {
-            // Lock the row, since it may be from an earlier fence of this holder, if the user's
-            // function has hidden an error of the write. Skip it if it is locked, since waiting
-            // could mean waiting for the function's own pool.
+            // Lock the row here too. If the user's function has hidden an error of the write, the
+            // row may be unlocked but still have this holder's fencing token from an earlier
+            // transaction. Use `SKIP LOCKED`, since another connection of the function's own pool
+            // may have the row locked.
             Dialect::PostgreSql => {
                 source = format!("(SELECT fence, holder FROM {source} FOR UPDATE SKIP LOCKED) f");
                 (format!("WHEN fence = {fence}{condition} THEN {FENCED}"), NO_TRANSACTION)
@@ -121,9 +127,10 @@ impl FenceRow {
         format!("tenure_fences WHERE name = '{}'", self.name)
     }
 
-    /// Builds a `SELECT` that always has one row: the negated fencing token of a later holder, or
-    /// else `nonce` plus `value`, or plus `without_row` if the row is missing. A server that has
-    /// lost its data may issue a fencing token twice; then only the first holder is admitted.
+    /// Builds a `SELECT` that always returns one value: `nonce` plus `value`, or `nonce` plus
+    /// `without_row` if the row is missing. If the row has a later holder, it returns that holder's
+    /// negated fencing token instead. Another holder with the same fencing token counts as later,
+    /// since a server that has lost its data may issue one twice.
     fn select(&self, nonce: i64, value: &str, without_row: i64, source: &str) -> String {
         let Self { fence, holder, .. } = self;
         format!(
@@ -146,7 +153,7 @@ impl FenceRow {
 }
 
 /// Returns the statement that locks all rows, and creates missing ones. Except on MySQL, it also
-/// claims those that have no later holder.
+/// stores this holder in each row that has no later holder.
 pub(super) fn lock_rows(rows: &[FenceRow], dialect: Dialect) -> String {
     let values = |FenceRow { name, fence, holder, .. }: &FenceRow| match dialect {
         Dialect::MySql => format!("('{name}', 0, '', 0)"),
@@ -155,8 +162,8 @@ pub(super) fn lock_rows(rows: &[FenceRow], dialect: Dialect) -> String {
     let values: Vec<_> = rows.iter().map(values).collect();
     let values = format!("(name, fence, holder, turn) VALUES {}", values.join(", "));
     if dialect == Dialect::MySql {
-        // Lock an existing row without changing it, since a real write would show the current row
-        // even to an old snapshot.
+        // Lock an existing row without changing it. A real write would make the current row visible
+        // to this transaction, and so hide that its snapshot is too old.
         return format!("INSERT INTO tenure_fences {values} ON DUPLICATE KEY UPDATE turn = turn");
     }
     format!(
@@ -171,12 +178,12 @@ pub(super) const FENCED: i64 = 0;
 pub(super) const NO_TRANSACTION: i64 = -1;
 pub(super) const OLD_SNAPSHOT: i64 = -2;
 
-/// The stamp that identifies a transaction on PostgreSQL: its start in microseconds, modulo the
-/// 2^40 that an answer has room for. Unlike `xmin`, it exists in a view; unlike `set_config`, it
-/// does not make a proxy pin the connection.
+/// The expression that identifies a transaction on PostgreSQL: its start time in microseconds,
+/// modulo 2^40 so that it fits into a result. `xmin` is not used since views lack it, and
+/// `set_config` would make a proxy pin the connection.
 ///
-/// It is [`NO_STAMP`] until the clock has moved on, since the next transaction could have the same
-/// start time.
+/// Its value is [`NO_STAMP`] if the clock has not moved since the transaction began, because the
+/// next transaction could then have the same start time.
 pub(super) const START_STAMP: &str = "CASE WHEN clock_timestamp() = CURRENT_TIMESTAMP THEN -1 ELSE \
     MOD(CAST(EXTRACT(EPOCH FROM CURRENT_TIMESTAMP) * 1000000 AS BIGINT), 1099511627776) END";
 pub(super) const NO_STAMP: i64 = -1;
@@ -194,6 +201,6 @@ pub(super) const RELEASE: &str = "RELEASE SAVEPOINT tenure_needs_a_transaction";
 pub(super) const FAILS_IN_MYSQL: &str = "SET TRANSACTION READ WRITE";
 pub(super) const FAILS_IN_SQLITE: &str = "PRAGMA temp.synchronous = OFF";
 
-/// A condition on MySQL that no `BEGIN` or `COMMIT` came between the claim and the verdict: either
-/// would set `ROW_COUNT()` to zero.
+/// A condition for MySQL, which holds if no `BEGIN` or `COMMIT` came between the write of the row
+/// and the final `SELECT`. Either would reset `ROW_COUNT()` to zero.
 pub(super) const FOLLOWS_THE_CLAIM: &str = " AND ROW_COUNT() <> 0";

@@ -1,4 +1,5 @@
-//! A read or commit that the user's own Redis client sends: its resends, and its time limit.
+//! A guarded read or commit that the user's own Redis client sends. This module decides when to
+//! resend it, and when to give up.
 
 use std::{
     sync::atomic::{AtomicBool, Ordering::Relaxed},
@@ -23,7 +24,7 @@ use crate::{
 #[derive(Debug)]
 pub struct RedisCall {
     pub(super) call: GuardedCall,
-    /// Whether the server needs the script's text.
+    /// Whether to send the script's text with `EVAL`, because the server has not cached it.
     needs_text: AtomicBool,
 }
 
@@ -82,14 +83,15 @@ impl RedisCall {
     ///
     /// # Cancel safety
     ///
-    /// The commit has run, but a failover may lose it.
+    /// If the future is dropped, the commit has run, but the replicas may not have it, so a
+    /// failover may lose it.
     pub async fn committed(&self, reply: &[u8]) -> Result<(), GuardError> {
         self.call.committed(reply, false).await
     }
 
-    /// Handles the error of the request: that of a server, which begins with its code, or that of
-    /// the client. Succeeds if [the request](Self::request) must be sent again, which its receipt
-    /// makes safe.
+    /// Handles a failure of the request. `error` is either a server's error, beginning with its
+    /// code, or the Redis client's own message. Returns `Ok` if [the request](Self::request) must
+    /// be sent again. That is safe, since a commit's receipt keeps it from running twice.
     ///
     /// # Errors
     ///
@@ -109,7 +111,9 @@ impl RedisCall {
         if is_of_migration(error) {
             return self.await_migration(error).await;
         }
-        // Even a refusal may answer a resent request, whose first copy was applied.
+        // Report any error that `rejection` does not recognise as an unknown outcome, even an error
+        // reply such as `READONLY`. The Redis client may have resent the request, and its first
+        // copy may have been applied.
         Err(self.call.rejection(error).await.unwrap_or_else(|| self.call.unknown(error)))
     }
 
@@ -138,22 +142,24 @@ impl RedisCall {
         Err(unavailable(&self.call.lock, reason))
     }
 
-    /// Resolves once the request has had no answer for the shortest TTL of the leases, but at least
-    /// 5 s. Give the request up then: its connection may be dead, while the lock is still renewed.
+    /// Resolves after the call's time limit: the shortest TTL of the leases, but at least 5 s. If
+    /// the request has no answer by then, give it up. Its connection may be dead, while the lock is
+    /// still being renewed.
     ///
     /// # Cancel safety
     ///
     /// Cancel safe: it only waits.
     pub async fn time_out(&self) -> GuardError {
         if !self.wait_for_limit().await {
-            // The lock's clients are closed, so the call keeps no lock from others, and needs no
-            // time limit.
+            // The lock's clients are closed and renew nothing, so a hanging call cannot keep the
+            // lock from others. Never time out.
             return std::future::pending().await;
         }
         self.timed_out()
     }
 
-    /// The wait of [`RedisCall::time_out`]. It ends early, with `false`, if the clients are closed.
+    /// Waits for the time limit as [`RedisCall::time_out`] does, and returns `true`. Returns
+    /// `false` early if the lock's clients are closed.
     ///
     /// # Cancel safety
     ///
@@ -173,9 +179,9 @@ impl RedisCall {
         true
     }
 
-    /// The two consecutive waits of [`RedisCall::time_out`], for a binding with timers of its own.
-    /// The second begins when the caller runs again, so an executor that was blocked can still read
-    /// the answer.
+    /// Returns the time limit of [`RedisCall::time_out`] as two consecutive waits, for a binding
+    /// with its own timers. Start the second only when the first has fired. An executor that was
+    /// blocked past the limit then still has time to read an answer that has arrived.
     #[must_use]
     pub fn time_limits(&self) -> [Duration; 2] {
         [self.call.time_limit().saturating_sub(LAST_WAIT), LAST_WAIT]
@@ -192,8 +198,8 @@ impl RedisCall {
     }
 }
 
-/// Whether the error says that the keys' slot is migrating. Cluster clients repeat such a request
-/// themselves, and then report it with their own error text.
+/// Whether the error says that the keys' slot is migrating. Cluster clients retry such a request
+/// themselves and then wrap the error in their own text, so those forms are matched too.
 fn is_of_migration(error: &str) -> bool {
     error.starts_with("TRYAGAIN ")
         || error.starts_with("ASK ")

@@ -29,9 +29,9 @@ pub struct ListedLock {
     /// [`Holder::Foreign`] is empty here, since it is the other library's token. Waiters
     /// whose connection has closed are left out.
     pub inspection: Inspection,
-    /// Whether so many callers have just run out of time that its queue has left the arrival order.
-    /// Most of its callers then wait in their clients, so the inspection counts too few. Always false
-    /// on a quorum, which has no queue.
+    /// Whether the lock is overloaded: so many callers have just run out of time that its queue is
+    /// no longer served in arrival order. Most callers then wait inside their clients, so the
+    /// inspection shows too few waiters. Always false on a quorum, which has no queue.
     pub is_overloaded: bool,
     /// The last run of its job, like that from [`Lock::last_run`](crate::Lock::last_run).
     pub last_run: Option<PastRun>,
@@ -44,8 +44,8 @@ pub struct ListedLock {
     pub unknown: Option<NodeErrors>,
 }
 
-// Programs written for earlier releases rely on these traits. The errors inside are only read, so a
-// panic cannot damage them.
+// Programs written for earlier versions of tenure rely on these traits. The errors inside a
+// `ListedLock` are only read, so a panic cannot damage them.
 impl std::panic::UnwindSafe for ListedLock {}
 impl std::panic::RefUnwindSafe for ListedLock {}
 

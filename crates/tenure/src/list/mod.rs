@@ -105,8 +105,9 @@ impl Listing {
                 }
                 continue;
             };
-            // Exempt from tokio's cooperative scheduling budget, for the reason given at
-            // `Engine::ask`.
+            // Opt out of tokio's cooperative scheduling budget, as `Engine::ask` does. Once a tokio
+            // task has spent its budget, an executor that blocks inside that task would wait
+            // forever.
             let message = tokio::task::unconstrained(poll_fn(|cx| messages.poll_recv(cx)));
             let message = ready!(pin!(message).poll(cx));
             let error = match message {

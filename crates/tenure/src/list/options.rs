@@ -56,11 +56,12 @@ impl ListOptions {
         Self { only: Some(keys.into_iter().collect()), ..self }
     }
 
-    /// Also lists the locks of which it is unknown whether they are held, with the reason in
+    /// Also lists locks whose state is unknown, with the reason in
     /// [`ListedLock::unknown`](super::ListedLock::unknown). These are the locks that too few
     /// servers of a quorum remember, and the keys of [`only`](Self::only) that could not be read.
     ///
-    /// With or without this, such a listing ends with [`ListError::Incomplete`].
+    /// A listing that meets such a lock ends with [`ListError::Incomplete`], whether or not this
+    /// option is set.
     pub fn unknown_locks(self, unknown_locks: bool) -> Self {
         Self { unknown_locks, ..self }
     }

@@ -10,22 +10,24 @@ use crate::error::NodeErrors;
 #[derive(Debug)]
 pub(crate) struct ListRequest {
     pub(crate) pattern: KeyPattern,
-    /// Whether any key that matches may be a lock, even without keys that tenure has derived from
-    /// it.
+    /// Whether every key that matches the pattern may be a lock. Otherwise a scan finds locks only
+    /// through tenure's own keys, such as fence keys.
     pub(crate) other_libraries: bool,
     /// The keys to read, instead of searching for them.
     pub(crate) only: Option<Vec<LockKey>>,
     pub(crate) unknown_locks: bool,
     /// A free lock is listed too if its last grant was less than this long ago.
     pub(crate) granted_within: Duration,
-    /// The longest TTL of any lock, and so how long a server may lack one that it has forgotten.
+    /// The longest TTL of any lock. For this long after losing data, a server may lack a lock that
+    /// is still held.
     pub(crate) max_ttl: Ttl,
 }
 
 impl ListRequest {
     /// Whether the lock is held, has waiters, belongs to a job, or has just been granted.
     pub(super) fn wants(&self, sighting: &Sighting) -> bool {
-        // Some libraries, such as Redisson, keep a lock in a hash. Only its TTL tells it from data.
+        // Some libraries, such as Redisson, keep a lock in a hash, which looks like ordinary data.
+        // So if other libraries' locks are wanted, treat such a key as a lock if it has a TTL.
         let is_lock = |held: &Held| {
             !held.is_data() || self.other_libraries && held.ttl_left != TtlLeft::Never
         };

@@ -1,7 +1,7 @@
-//! Counts the calls that end with their lock, and those that end without it.
+//! Metrics of how many calls got their lock, and how many did not.
 //!
-//! Only the caller's side knows what one call is: a set, a campaign or a job may ask the engine many
-//! times, and a caller that is cancelled may not have reached the engine yet.
+//! Calls are counted on the caller's side, since the engine cannot tell what one call is. A set, a
+//! campaign or a job may send it many requests, and a cancelled call may have sent none.
 
 use super::{Lock, Missed};
 use crate::{
@@ -12,7 +12,7 @@ use crate::{
 /// Counts the outcome of one call in the metrics. If it is dropped before an outcome is counted,
 /// the caller was cancelled while it waited, which counts as a refusal.
 ///
-/// It is one pointer, since every waiting caller has one.
+/// It is only the size of a pointer, to save memory: every waiting caller has one.
 #[must_use = "dropping it counts a refusal"]
 pub(super) struct CallCount<'a>(Option<&'a Lock>);
 

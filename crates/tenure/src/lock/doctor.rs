@@ -67,11 +67,11 @@ impl Lock {
     }
 
     /// Like [`Lock::try_nodes`], but tries all shards of a cluster at once. Each report is named
-    /// after the shard's primary; with sentinels, after the primary that they name.
+    /// after the shard's primary. With sentinels, the report is named after the current primary.
     ///
-    /// At the other shards, and where replicas must acknowledge a lock that another client holds,
-    /// it tries the key with a suffix such as `:doctor-1`. A key with a hash tag leads only to its
-    /// own shard, so the others are left out.
+    /// For the shards that do not own this key, it tries the key with a suffix such as `:doctor-1`.
+    /// It also adds a suffix if replicas must acknowledge the trial and another client holds the
+    /// key. A suffix cannot move a key that has a hash tag, so only that key's own shard is tried.
     ///
     /// # Errors
     ///

@@ -51,8 +51,8 @@ impl Election {
         Self { lock }
     }
 
-    /// The same election, with these settings. A candidate's value replaces
-    /// [`LockOptions::label`], and a candidate refuses [`LockOptions::min_hold`].
+    /// The same election, with these settings. A candidate's value replaces [`LockOptions::label`],
+    /// and setting [`LockOptions::min_hold`] makes a campaign fail.
     #[must_use = "this election keeps its own settings; use the returned one"]
     pub fn with_options(&self, options: LockOptions) -> Self {
         Self { lock: self.lock.with_options(options) }
@@ -109,8 +109,8 @@ impl Election {
         self.candidate(value).acquire().await
     }
 
-    /// Runs the work in each term of this candidate. When the work ends during a term, it resigns
-    /// and returns the output.
+    /// Campaigns, and runs the work each time that this candidate becomes the leader. If the work
+    /// ends during a term, the candidate resigns and returns the output.
     ///
     /// When the lease is lost, the work's future is dropped, as in [`Lock::run`], and the candidate
     /// campaigns again. That also happens if the work has ended, but its lease was lost before the
@@ -212,9 +212,9 @@ impl Election {
     /// As [`Election::run`], for a function that returns a future, such as
     /// `|lease| async move { .. }`.
     ///
-    /// That future cannot borrow from the function, so **for an async closure that owns or changes
-    /// state, call [`Election::run`]**. In return, this future is `Send` whenever the function and
-    /// its future are, also in generic code.
+    /// The work's future cannot borrow from the function, so **for an async closure that owns or
+    /// changes state, call [`Election::run`]**. In return, the future of `lead` is `Send` whenever
+    /// the function and the work's future are, also in generic code.
     ///
     /// # Errors
     ///
@@ -287,7 +287,7 @@ impl Election {
     /// The current leader, for people and for routing requests; `None` if there is none.
     ///
     /// The term may have ended by the time the answer arrives. A candidate is shown from the moment
-    /// that the lock is handed to it, even if it is stopped and never begins its term.
+    /// that the lock is handed to it, even if its process is frozen and never begins its term.
     ///
     /// # Errors
     ///
@@ -300,7 +300,8 @@ impl Election {
         observer::leader(&self.lock).await
     }
 
-    /// Follows the changes of the leader, without being a candidate. Sends nothing yet.
+    /// Returns an observer that reports changes of the leader, without being a candidate. Sends
+    /// nothing yet.
     #[doc(alias("watch", "listener"))]
     #[must_use]
     pub fn observe(&self) -> Observer {
@@ -347,8 +348,8 @@ async fn serve<T>(
     resign(term, output).await
 }
 
-/// Ends a term whose work has returned. `None` if the term was lost first: the work may have
-/// returned only for that reason.
+/// Ends a term whose work has returned. Returns `None` if the term was lost first, since the loss
+/// may be the only reason why the work returned.
 pub(crate) async fn resign<T>(term: LockGuard, output: T) -> Option<Result<T, RunError<T>>> {
     term.ensure_held().ok()?;
     match finish(output, term.release().await) {

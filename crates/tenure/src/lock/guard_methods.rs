@@ -31,7 +31,7 @@ macro_rules! guard_methods {
             self.$field.extend(ttl).await
         }
 
-        /// Restores a lease whose key never ended. See
+        /// Restores a lease whose key has existed without a break. See
         /// [`LockGuard::revalidate`](crate::LockGuard::revalidate).
         ///
         /// # Errors
@@ -63,7 +63,8 @@ macro_rules! guard_methods {
             block_on(self.$field.extend(ttl))
         }
 
-        /// Restores a lease whose key never ended. See [`crate::LockGuard::revalidate`].
+        /// Restores a lease whose key has existed without a break. See
+        /// [`crate::LockGuard::revalidate`].
         ///
         /// # Errors
         ///

@@ -9,7 +9,7 @@ use crate::{
     report::NodeReport,
 };
 
-/// Reports.
+/// Reports on the lock and its servers.
 impl Lock {
     /// Reads the state of the lock, for people to read: it may have changed by the time the answer
     /// arrives.
@@ -41,8 +41,9 @@ impl Lock {
     /// Like [`Lock::inspect`], but also reads at a replica, or as a user without write permission.
     /// The answer may be out of date; [`Inspection::source`] says where it comes from.
     ///
-    /// Such a user needs `EVAL`, `EVALSHA` and the commands that read, on all three keys. From the
-    /// first call on, this client stays connected to a replica, which refuses everything else.
+    /// A read-only user needs `EVAL`, `EVALSHA` and the read commands, on the lock's key and the
+    /// keys that tenure derives from it. From the first call on, this client stays connected to a
+    /// server that is a replica, although a replica refuses all other operations.
     ///
     /// # Errors
     ///
@@ -76,10 +77,10 @@ impl Lock {
 
     /// Checks whether each server would vote on this lock now, in the order of the addresses.
     ///
-    /// A single server votes whenever it answers. One of several does not vote if it may have
+    /// A single server votes whenever it answers. A server of a quorum does not vote if it may have
     /// forgotten locks, if its clock was stepped, if another address leads to the same server, or
-    /// if it is a replica. Only an acquisition shows whether a server has room left, and permits
-    /// this user what a lock needs: see [`Lock::try_nodes`].
+    /// if it is a replica. Only an acquisition shows whether a server has memory left, and gives
+    /// this user the permissions that a lock needs: see [`Lock::try_nodes`].
     ///
     /// Once a majority has answered, the other servers get about 250 ms more, unless the lock
     /// has a `node_limit`.
@@ -95,14 +96,16 @@ impl Lock {
         self.report(None).await
     }
 
-    /// Like [`Lock::nodes`], but also acquires the lock for a moment at each server by itself. So
-    /// the report includes a server that is full, or refuses this user a command. As with any
-    /// grant, replicas must acknowledge it under `?replicas=N`, and in a quorum it starts the wait
-    /// of a restarted server. In a cluster it reaches one shard: see [`Lock::try_primaries`].
+    /// Like [`Lock::nodes`], but also acquires the lock for a moment at each server separately. So
+    /// the report shows if a server is full, or refuses this user a command. As with any grant,
+    /// replicas must acknowledge the trial under `?replicas=N`. In a quorum, the trial starts the
+    /// time for which a restarted server is closed. In a cluster it reaches only one shard: see
+    /// [`Lock::try_primaries`].
     ///
-    /// Use a key that protects nothing: other clients find the lock held in the meantime. A server
-    /// where another client holds it is only asked. As after every lease, the server remembers the
-    /// fencing token for a while: ten minutes, or seventy if it is one of several.
+    /// Use a key that protects nothing: other clients find the lock held in the meantime. If
+    /// another client holds the lock at a server, the trial does not take it there. As after every
+    /// lease, the server remembers the fencing token for a while: ten minutes, or seventy in a
+    /// quorum.
     ///
     /// # Errors
     ///

@@ -95,7 +95,8 @@ impl Lock {
         prefix: &[u8],
         key: &[u8],
     ) -> Self {
-        // An empty key is usually a variable that was not set, and must not lock the prefix itself.
+        // Add no prefix to an empty key, so that it is rejected. An empty key usually comes from a
+        // variable that was not set, and must not lock the prefix itself.
         let key = if prefix.is_empty() || key.is_empty() {
             LockKey::new(key)
         } else {
@@ -115,8 +116,8 @@ impl Lock {
         Self { mode, ..self.clone() }
     }
 
-    /// The same lock, with these settings in place of all its own and its client's. To change one
-    /// setting and keep the others, call its setter, such as [`Lock::ttl`].
+    /// The same lock with these settings, which replace all earlier ones, including those from its
+    /// client. To change one setting and keep the others, call its setter, such as [`Lock::ttl`].
     ///
     /// ```
     /// # smol::block_on(async {
@@ -246,8 +247,8 @@ impl Lock {
     /// fencing token may be larger, if some of those that agreed on it do not answer.) `None` if
     /// the token no longer holds the lock: a lease that has ended is never acquired again.
     ///
-    /// The token of a permit or a reader is resumed as what it was, whichever handle of its key
-    /// this is, and gets a new, larger fencing token.
+    /// The token of a permit or a reader is always resumed as that permit or reader, on any handle
+    /// with the same key. It gets a new, larger fencing token.
     ///
     /// # Errors
     ///
@@ -280,10 +281,10 @@ impl Lock {
     /// # Errors
     ///
     /// [`ReleaseError::AlreadyReleased`] if an earlier release with this token succeeded, at most a
-    /// minute ago. [`ReleaseError::NotHeld`] if the token does not hold the lock for another
-    /// reason, or for an unknown one: `Taken` if another client holds it, `Gone` if nobody does.
-    /// Another client's key is never touched. [`ReleaseError::Unconfirmed`] if the outcome is
-    /// unknown; this release is not repeated.
+    /// minute ago. [`ReleaseError::NotHeld`] in all other cases where the token does not hold the
+    /// lock: its reason is `Taken` if another client holds it, and `Gone` if nobody does. Another
+    /// client's key is never touched. [`ReleaseError::Unconfirmed`] if the outcome is unknown; this
+    /// release is not repeated.
     ///
     /// # Cancel safety
     ///
@@ -302,7 +303,8 @@ impl Lock {
     /// ```
     #[doc(alias = "unlock")]
     pub async fn release(&self, token: &Token) -> Result<(), ReleaseError> {
-        // Check the request like a resumption, since the token may be that of a share.
+        // Validate the key and the settings as `resume` does, since the token may belong to a
+        // permit or a reader. This request is not sent: it only supplies the fields of the release.
         let request = self.request(AcquireKind::Resume(token.clone()), ONE_ATTEMPT);
         let request = request.map_err(|(key, error)| ReleaseError::Config { key, error })?;
         let release = Box::new(release_by_token(&request, token.clone()));
@@ -358,8 +360,9 @@ impl Lock {
         call.settle(acquired)?.map_err(Missed::into_error)
     }
 
-    /// Deletes the key of any holder, and returns the holder; `None` if there was none. With
-    /// several servers, it returns the holder whose key was deleted on most of those that had one.
+    /// Deletes the lock's key, whoever holds it, and returns the holder; `None` if there was none.
+    /// If the servers of a quorum had different holders, it returns the one whose key was deleted
+    /// most often.
     ///
     /// As with [`Lock::steal`], the holder continues until it notices. Some other libraries set the
     /// key again when they renew.
@@ -546,8 +549,8 @@ impl fmt::Debug for Lock {
 
 /// The release of a lease that no guard holds.
 fn release_by_token(request: &AcquireRequest, token: Token) -> ops::Release {
-    // The client that acquired the lock may be gone, and nobody knows whether its requests have
-    // arrived. The tombstone makes late ones harmless.
+    // Leave a tombstone. The client that acquired the lock may be gone, and some of its requests
+    // may still be on their way. The tombstone keeps them from taking the lock again.
     ops::Release::new(request.key.clone(), token, request.policy).with_tombstone()
 }
 

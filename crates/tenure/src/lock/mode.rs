@@ -40,7 +40,8 @@ impl Mode {
                 refuse_min_hold(request, NO_MIN_HOLD)?;
                 request.label = cut(&request.label);
             }
-            // `tenure elect` without a value accepts a minimum hold.
+            // Unlike the next arm, do not refuse `min_hold`: `tenure elect` without a value accepts
+            // it.
             Self::Candidate { value: None } => request.ranking.is_candidate = true,
             Self::Candidate { value: Some(value) } => {
                 request.label = leader_label(value)?;
@@ -48,8 +49,8 @@ impl Mode {
                 refuse_min_hold(request, "a term ends when its leader resigns, so leave it unset")?;
             }
         }
-        // A resumed token keeps the mode that it was acquired with, whichever handle it is given
-        // to.
+        // When a lease is resumed, its lock token says whether it is exclusive or a share. That
+        // overrides the mode of this handle.
         if let AcquireKind::Resume(token) = &request.kind {
             request.share = token.share();
             if request.share.is_some() {
@@ -115,8 +116,8 @@ fn cut(label: &HolderLabel) -> HolderLabel {
     label
 }
 
-/// The longest label of a share, in encoded bytes. Together with the longest permits and limit, it
-/// makes the 192 bytes that earlier releases can read.
+/// The longest label of a share, in encoded bytes. The lock token also stores the share's permits
+/// and limit, and earlier versions of tenure can read at most 192 bytes for all three.
 const MAX_SHARE_LABEL: usize = 176;
 
 #[cfg(test)]

@@ -38,7 +38,8 @@ pub struct Leader {
     pub number: FencingToken,
 }
 
-/// Follows the leader of an election. Created by [`Election::observe`](crate::Election::observe).
+/// Reports changes of an election's leader. Created by
+/// [`Election::observe`](crate::Election::observe).
 ///
 /// It asks the servers every 250 ms during a call of [`next`](Self::next), so it may miss a short
 /// term. It is also a [`Stream`](futures_core::Stream) of the results of `next`, which ends after
@@ -63,8 +64,8 @@ pub struct Observer {
     /// What the last successful call returned; `None` before the first.
     reported: Option<Option<Leader>>,
     next_inspection: Timestamp,
-    /// The pause or the request in progress, which outlives a dropped call. The mutex is never
-    /// locked: it keeps the observer `Sync` and unwind safe.
+    /// The pause or the request in progress, kept here so that it survives a dropped call of
+    /// `next`. The mutex is never locked: it only makes the observer `Sync` and unwind safe.
     inspection: Mutex<Option<PendingInspection>>,
     /// Whether the stream has reported that the engine has stopped.
     has_ended: bool,

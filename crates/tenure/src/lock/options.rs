@@ -66,8 +66,8 @@ impl LockOptions {
     ///
     /// A wait without a limit fails if this client has never reached its servers, since the address
     /// may be wrong. Otherwise it outlasts every transient error, such as an outage, a migration,
-    /// or a server that is loading or full. If too many of several servers do not vote yet, it
-    /// keeps waiting too: see [`LockOptions::max_ttl`].
+    /// or a server that is loading or full. It also continues while too many servers of a quorum do
+    /// not vote yet: see [`LockOptions::max_ttl`].
     #[must_use]
     pub fn wait(mut self, wait: Wait) -> Self {
         self.wait = wait;
@@ -111,12 +111,12 @@ impl LockOptions {
     /// others see the holder as "cooling down". So a host whose clock is late by less than this
     /// does not run a short job again. [`Lock::once`] prevents that whatever the clocks show.
     ///
-    /// It must not be longer than [`LockOptions::max_hold`], than a lease that is not renewed
-    /// ([`Renewal::Manual`]) or, with several servers, than [`LockOptions::max_ttl`]. A steal, a
-    /// forced release and a release by token ([`Lock::release`]) free the lock at once, and so does
-    /// the end of a lease that was lost. For a lease that was resumed ([`Lock::resume`]), the time
-    /// counts from then, and for a [`LockSet`](crate::LockSet) from the moment that the set is
-    /// complete. An acquisition that is cancelled serves no minimum hold.
+    /// It must not exceed [`LockOptions::max_hold`], the length of a lease that is not renewed
+    /// ([`Renewal::Manual`]) or, in a quorum, [`LockOptions::max_ttl`]. A steal, a forced release
+    /// and a release by token ([`Lock::release`]) free the lock at once, and so does the end of a
+    /// lease that was lost. The time counts from [`Lock::resume`] for a resumed lease, and from the
+    /// moment that the set is complete for a [`LockSet`](crate::LockSet). It does not apply to a
+    /// cancelled acquisition.
     #[must_use]
     pub fn min_hold(mut self, least: Duration) -> Self {
         self.min_hold = Some(least);
@@ -135,11 +135,11 @@ impl LockOptions {
 
     /// How long each server may take to grant or refuse the lock.
     ///
-    /// By default it depends on the TTL and the distance to the servers. A single server has a
-    /// quarter of the TTL, from 50 ms to 2 s; each of several has a twentieth, from 50 ms to 1 s. A
-    /// far server has four measured round trips, or 500 ms before the first measurement, as long as
-    /// its answer is still useful. All servers are asked at once, so a hung server delays an
-    /// attempt at most by this limit, and only if the others do not decide it.
+    /// By default it depends on the TTL and the distance to the servers. A single server gets a
+    /// quarter of the TTL, from 50 ms to 2 s. Each server of a quorum gets a twentieth, from 50 ms
+    /// to 1 s. A distant server gets four measured round trips, or 500 ms before the first
+    /// measurement, as long as its answer is still useful. All servers are asked at once, so a hung
+    /// server delays an attempt at most by this limit, and only if the others do not decide it.
     ///
     /// This setting does not limit a call that waits. Such a call repeats an unanswered attempt for
     /// up to 2 s, since the server may only be slow, or for the whole wait if that has a limit.
@@ -169,11 +169,11 @@ impl LockOptions {
     /// Whether to set the key again, in the background, on a server that has lost it. Only with
     /// several servers; on unless set.
     ///
-    /// Each grant or renewal finds such servers. Once the key is back, the lease survives the next
-    /// loss; otherwise each loss brings the lease closer to losing its majority. A restored key
-    /// says nothing about the time before, so it counts only after a renewal has proved that a
-    /// majority kept theirs in the meantime. Turn this off if a key that an administrator deletes
-    /// on some of the servers must stay deleted.
+    /// Each grant or renewal detects such servers. With the key restored, the lease survives when
+    /// another server loses it; otherwise each loss brings the lease closer to losing its majority.
+    /// A restored key says nothing about the time before, so it counts as a vote only after a
+    /// renewal has shown that a majority kept their keys in the meantime. Turn this off if a key
+    /// that an administrator deletes on some of the servers must stay deleted.
     #[must_use]
     pub fn repair(mut self, again: bool) -> Self {
         self.repair = again;
@@ -181,7 +181,7 @@ impl LockOptions {
     }
 
     /// How long the server remembers the last fencing token after the lock's TTL has ended: ten
-    /// minutes unless set, from 1 s to 3 650 days. Each of several servers remembers it for an hour
+    /// minutes unless set, from 1 s to 3 650 days. The servers of a quorum remember it for an hour
     /// longer.
     ///
     /// Until then, each name that was locked takes about 150 bytes there. Tokens follow the
@@ -237,7 +237,8 @@ impl LockOptions {
 
     /// The name under which this lock is counted in metrics: `default` unless set.
     ///
-    /// The number of keys has no bound, so they make no good label; name the kind of lock instead.
+    /// Name the kind of lock here. Keys would make a poor metric label, since their number has no
+    /// bound.
     #[must_use]
     pub fn class(mut self, class: &str) -> Self {
         self.class = class.into();

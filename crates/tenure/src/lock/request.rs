@@ -125,8 +125,8 @@ impl LockOptions {
     }
 }
 
-/// The default of [`LockOptions::max_ttl`]. The `tenure` command uses a TTL of up to this by
-/// default.
+/// The default of [`LockOptions::max_ttl`]. The default TTLs of the `tenure` command do not exceed
+/// it.
 const DEFAULT_MAX_TTL: Duration = Duration::from_secs(30);
 const MAX_TTL: Duration = Duration::from_millis(Ttl::MAX_MS);
 

@@ -52,7 +52,8 @@ impl Lock {
         on_cancel.disarm();
         match outcome {
             Ok(output) => finish(output, guard.release().await),
-            // The caller must learn of the loss at once, so it does not wait for the release.
+            // Return without awaiting the release, since the caller must learn of the loss at once.
+            // Dropping the guard releases the lock in the background.
             Err(reason) => Err(RunError::Lost { loss: lease.loss(reason), output: None }),
         }
     }
@@ -159,8 +160,8 @@ impl Lock {
     }
 }
 
-/// Runs the work, unless the interruption comes first, such as the loss of a lease. If both could
-/// continue after a pause of the process, the interruption wins.
+/// Runs `work` until it ends or `interruption` does, such as the loss of a lease. If both are
+/// ready, as after a pause of the process, the interruption wins.
 ///
 /// tokio's `select!` cannot be used: it polls nothing once the budget of the surrounding tokio task
 /// is spent, so an executor that blocks inside that task would wait forever.
@@ -177,7 +178,8 @@ pub(super) async fn unless<T, I>(
     .await
 }
 
-/// Calls a function if the future that owns it is dropped before it is disarmed.
+/// A guard that calls a function when it is dropped, unless `disarm` was called. A future holds one
+/// to notice its own cancellation.
 pub(super) struct OnCancel<F: FnOnce()>(Option<F>);
 
 impl<F: FnOnce()> OnCancel<F> {

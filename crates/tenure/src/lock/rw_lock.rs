@@ -16,7 +16,7 @@ use crate::{
 /// asks for a second read can therefore wait for itself; an [`Owner`](crate::Owner) prevents that.
 /// There is no upgrade, since two readers that asked for one would wait for each other.
 ///
-/// Several servers that vote have no readers: every operation on one returns a `Config` error.
+/// A quorum does not support readers: every operation on a reader returns a `Config` error.
 ///
 /// ```
 /// # smol::block_on(async {

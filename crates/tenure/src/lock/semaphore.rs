@@ -11,9 +11,9 @@ use crate::error::InspectError;
 /// with the same guard and errors. Permits are leases, so those of a crashed holder return after
 /// their TTL. Waiters are served in arrival order: a request for many permits stops later ones.
 ///
-/// The limit is not stored apart from the holders, and the smallest limit among them applies. To
-/// change it, deploy the new one. Several servers that vote have no semaphores: every operation on
-/// a permit returns a `Config` error.
+/// The limit is stored only with each holder, and the smallest limit among the holders applies. To
+/// change it, deploy the new one. A quorum does not support semaphores: every operation on a permit
+/// returns a `Config` error.
 ///
 /// ```
 /// # smol::block_on(async {

@@ -52,8 +52,8 @@ impl LockSet {
     /// them is the wait for the whole set.
     ///
     /// [`LockOptions::min_hold`] and [`LockOptions::max_hold`] count from the moment when the set
-    /// is complete. An acquisition that is no longer polled loses a lock that has a maximum hold
-    /// within that time or one TTL, whichever is longer.
+    /// is complete. If the caller stops polling an incomplete acquisition, each lock that has a
+    /// maximum hold is lost within that time or one TTL, whichever is longer.
     ///
     /// A set has 1 to 1 024 keys of one client. Locks with the same key share one lease, with the
     /// settings of the first. The permits of one semaphore are added up, and their sum must be valid

@@ -1,9 +1,10 @@
 //! Acquires the locks of a set.
 //!
 //! A set waits for a key only while it holds all earlier keys and no later one, so sets cannot
-//! deadlock. It takes the first key alone, which decides between callers of the same set. Then it
-//! tries ever more keys at once, without waiting. If one is held, it releases those behind it,
-//! waits in that key's queue, and begins with few keys again, so that little is acquired in vain.
+//! deadlock. It takes the first key alone, so that callers of the same set compete only for that
+//! key. Then it tries more and more keys at once, without waiting. If another client holds one, the
+//! set releases the later keys and waits in that key's queue. It then starts again with few keys at
+//! once, so that little is acquired in vain.
 
 use futures_util::future::join_all;
 use tenure_core::{Timestamp, Wait};
@@ -35,12 +36,13 @@ pub(super) async fn acquire_all(
             Ok(None) => return Ok(Ok(guard.complete())),
             Ok(Some(missed)) => {
                 let waited = budget.waited();
-                // A release that fails is repeated in the background.
+                // Ignore the result: a release that fails is repeated in the background.
                 _ = guard.release().await;
                 return Ok(Err(Missed { waited, ..missed }));
             }
             Err(AcquireError::Lost(_)) if !budget.is_over() => drop(guard),
-            // The server may be gone, so the caller does not wait for the releases.
+            // The server may be gone, so do not wait for the releases. Dropping `guard` sends them
+            // in the background.
             Err(error) => return Err(error),
         }
         if let Some(first) = locks.first() {
@@ -84,9 +86,9 @@ async fn acquire_each(
     Ok(None)
 }
 
-/// Waits until a lock of an incomplete set is lost. Meanwhile postpones the maximum holds, so that
-/// the set's wait does not use them up. That happens only while the caller polls, so the locks of a
-/// hung caller still end.
+/// Waits until a lock of an incomplete set is lost. Meanwhile it keeps restarting the locks'
+/// maximum holds, so that waiting for the other locks does not use them up. The restarts happen
+/// only while the caller polls, so a hung caller still loses its locks.
 async fn keep_until_lost(
     entries: &[Entry],
     guard: &LockSetGuard,

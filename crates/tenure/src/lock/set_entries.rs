@@ -15,8 +15,9 @@ pub(super) struct Entry {
     /// The indices of this key among the locks that the user gave. Never empty.
     pub(super) positions: Vec<usize>,
     pub(super) lock: Lock,
-    /// How long an incomplete set that nobody polls keeps this lock: its maximum hold, but at
-    /// least its TTL, which a slow grant may take.
+    /// How long this lock is kept if the caller stops polling before the set is complete. It is the
+    /// lock's maximum hold, raised to at least its TTL because a slow grant may take that long.
+    /// `None` without a maximum hold.
     pub(super) max_stall: Option<Duration>,
 }
 
@@ -40,7 +41,7 @@ pub(super) fn entries(locks: &[Lock]) -> Result<Vec<Entry>, AcquireError> {
                 entry.positions.push(position);
                 let mode = merged(&entry.lock.mode, &lock.mode);
                 entry.lock.mode = mode.ok_or_else(|| bad_entry(&key, TWO_MODES))?;
-                // The sum of the permits may be too large.
+                // Validate the merged lock again, since the sum of the permits may be too large.
                 entry.lock.checked_request()?;
             }
         }

@@ -56,8 +56,8 @@ impl LockSetGuard {
 
     pub(super) fn push(&mut self, entry: &Entry, guard: LockGuard) {
         guard.cell().join(&self.group);
-        // Restore the user's `max_hold` for the message of a loss. The request had the entry's
-        // `max_stall` instead.
+        // The lock was requested with `max_stall` as its maximum hold. Put the user's `max_hold`
+        // back, so that the message about a loss shows the user's value.
         guard.cell().set_max_hold(entry.lock.options.max_hold);
         let positions = entry.positions.clone();
         self.members.push(Member { positions, lock: entry.lock.clone(), guard });
@@ -120,8 +120,8 @@ impl LockSetGuard {
     ///
     /// The [`Loss`] of one of the locks.
     pub fn ensure_held(&self) -> Result<(), Loss> {
-        // Check one guard directly: in a forked child all leases are lost, and nothing reports that
-        // to the group.
+        // Check one guard directly, to detect a fork. In a forked child all leases are lost, but
+        // `self.group` is not told of that.
         self.guards().next().map_or(Ok(()), LockGuard::ensure_held)?;
         self.group.ensure_held(|| self.earliest_deadline())
     }

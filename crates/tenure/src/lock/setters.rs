@@ -1,7 +1,8 @@
 //! The setters of all handles, async and blocking.
 
 /// Defines the setters for a type with the methods `options` and `with_options`. A type that has
-/// several `LockOptions` defines `map_options` instead, and asks for `by map_options`.
+/// several `LockOptions` defines its own `map_options` instead, and calls
+/// `setters!(by map_options)`.
 macro_rules! setters {
     () => {
         fn map_options(self, change: impl Fn($crate::LockOptions) -> $crate::LockOptions) -> Self {

@@ -30,7 +30,8 @@ impl WaitBudget {
         clock::now().since(self.began)
     }
 
-    /// The wait for the next acquisition. After the deadline, that is one attempt.
+    /// Returns the remaining wait, for the next acquisition. After the deadline it is zero, which
+    /// means one attempt.
     pub(super) fn left(&self) -> Wait {
         match self.wait {
             Wait::Forever => Wait::Forever,
@@ -63,7 +64,8 @@ impl WaitBudget {
     }
 }
 
-/// Whether no majority was reached, but one may be later without a change of settings.
+/// Whether the error is a temporary outage: no majority was reached, but a retry may succeed
+/// without a change of settings.
 pub(super) fn is_outage(error: &AcquireError) -> bool {
     let AcquireError::NoQuorum(none) = error else { return false };
     let lasting = none.failed.iter().filter(|error| !error.is_retryable()).count();

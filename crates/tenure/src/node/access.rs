@@ -1,11 +1,13 @@
-//! Looking at the servers as a whole, beside the protocol of the locks: for listings and `doctor`.
+//! Direct access to a client's nodes, for work outside the lock protocol, such as listings and
+//! `doctor`.
 
 use std::{fmt, pin::Pin, rc::Rc};
 
 use super::{Backend, Node};
 use crate::clock::Timers;
 
-/// A node, and what is behind it.
+/// The two interfaces of one node: `Node` for lock operations, and `Backend` for listings and
+/// `doctor`.
 #[derive(Clone, Debug)]
 pub(crate) struct OpenedNode {
     pub(crate) node: Rc<dyn Node>,
@@ -28,7 +30,8 @@ pub(crate) struct NodeAccess {
 
 type Running = Pin<Box<dyn Future<Output = ()>>>;
 
-/// Work on its way to the engine's thread.
+/// An async task that another thread sends to the engine's thread, where it runs with access to the
+/// nodes.
 pub(crate) struct EngineTask(Box<dyn FnOnce(NodeAccess) -> Running + Send>);
 
 impl EngineTask {

@@ -1,8 +1,9 @@
-//! Requests for many locks: in one script where a node can take that, else in one for each lock.
+//! Sends requests for many locks in one script if the node accepts that, and otherwise in one
+//! script for each lock.
 //!
-//! Renewals and polls come due together, so their caller asks for many at once, at any kind of
-//! node. Acquisitions and releases come one by one, and the connection to a server batches those
-//! that it finds queued.
+//! Renewals and polls come due together, so their callers batch them through this module, for any
+//! kind of node. Acquisitions and releases come one by one, so the connection to a server batches
+//! those that it finds queued.
 
 use std::{cell::Cell, rc::Rc};
 
@@ -14,8 +15,8 @@ use crate::{
     runtime::task,
 };
 
-/// Whether a script must concern one lock only: the node's address may lead to several servers, or
-/// to one that checks slots.
+/// Whether the node is known to be sharded: its address may lead to several servers, or to one that
+/// checks cluster slots. Each script must then use only one lock.
 #[derive(Debug, Default)]
 pub(crate) struct Sharding(Cell<bool>);
 
@@ -37,12 +38,12 @@ pub(crate) trait Batch: 'static {
 
     fn lock(item: &Self::Item) -> &LockKey;
 
-    /// Whether this answer is a denial that a server could also give merely because the item's lock
-    /// is on another server.
+    /// Whether this is a negative answer that could be wrong: a server would also give it if the
+    /// item's lock were simply on another server.
     fn denies(answer: &Self::Answer) -> bool;
 
-    /// Asks for these items in one script, which is queued when this returns. There is one answer
-    /// for each.
+    /// Sends one script for these items, and yields one answer for each. The script is queued
+    /// before this returns, not when the future is polled.
     fn ask(
         &self,
         items: &[Self::Item],
@@ -52,9 +53,9 @@ pub(crate) trait Batch: 'static {
     fn answered(&self, item: Self::Item, answer: Result<Self::Answer, NodeError>);
 }
 
-/// Sends the request for all items, in one script where possible. No item fails because of the
-/// others: if they may have caused its refusal or denial, the request is repeated for that item's
-/// lock alone.
+/// Sends the request for all items, in one script where possible. No item fails because it shared a
+/// script: if that may explain an error or a negative answer, the request is repeated for that
+/// item's lock alone.
 ///
 /// Scripts for single locks continue after this has returned, so a server that hangs delays only
 /// its own locks.
@@ -76,7 +77,9 @@ pub(crate) async fn ask<B: Batch>(node: Rc<dyn Node>, batch: B, items: Vec<B::It
     };
     let mut doubted = Vec::new();
     for (item, answer) in items.into_iter().zip(answers) {
-        // A proxy sends the script to the server of its first key, which may not have the others.
+        // A proxy sends the script to the server of its first key, which may not have the other
+        // locks. So do not trust a negative answer for another lock, and ask again for that lock
+        // alone.
         if B::denies(&answer) && *B::lock(&item) != first_lock {
             doubted.push(item);
         } else {
@@ -86,8 +89,9 @@ pub(crate) async fn ask<B: Batch>(node: Rc<dyn Node>, batch: B, items: Vec<B::It
     ask_for_each_lock(&batch, doubted, Some(&node));
 }
 
-/// Sends one script for each run of items with the same lock. `denied_by` is the node that has
-/// denied these items in a larger script, if any. If it now accepts one, it is marked as sharded.
+/// Sends one script for each sequence of adjacent items with the same lock. `denied_by` is the
+/// node, if any, that gave a negative answer for these items in a larger script. If it now accepts
+/// one of them, it is marked as sharded.
 fn ask_for_each_lock<B: Batch>(
     batch: &Rc<B>,
     items: Vec<B::Item>,
@@ -127,9 +131,9 @@ fn ask_for_each_lock<B: Batch>(
 /// alone; otherwise the error is the answer for all. This rule also covers the batches that a
 /// connection forms.
 ///
-/// The user may lack permission for one of the keys, the keys may be in several slots or on their
-/// way to another server, or a proxy may not reach the server of the first key. A script for a
-/// single lock may also be sent in another form.
+/// Such errors arise if the user lacks permission for one key, if the keys are in several slots or
+/// are migrating, or if a proxy cannot reach the server of the first key. A script for a single
+/// lock may also be sent in a different form, which the server may accept.
 pub(super) fn may_concern_some(error: &NodeError) -> bool {
     use NodeErrorKind as Kind;
     matches!(

@@ -7,7 +7,7 @@ use std::{cell::Cell, rc::Rc};
 #[derive(Debug, Default)]
 pub(crate) struct InUse(Option<InUseCount>);
 
-/// Counts the [`InUse`] of one node.
+/// Counts the live [`InUse`] guards of one node.
 #[derive(Clone, Debug, Default)]
 pub(super) struct InUseCount(Rc<Cell<usize>>);
 

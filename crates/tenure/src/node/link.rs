@@ -1,4 +1,4 @@
-//! Links: each is one connection of a node, or what stands for it in a store.
+//! A link is a node's connection to one server. For a store, the node itself acts as the link.
 
 use std::{
     fmt,
@@ -42,7 +42,8 @@ pub(crate) struct Backlog {
     /// Whether the delay persists: a command that was written after a late answer was answered
     /// late, too.
     pub(crate) is_lasting: bool,
-    /// Whether answers have stayed equally late although callers have paused, as on a longer route.
+    /// Whether answers have stayed equally late although callers have paused. That points to a
+    /// longer network route and not to load.
     pub(crate) is_steady: bool,
     /// Whether there is no connection, or the next answer is much later than the last one was.
     pub(crate) is_silent: bool,
@@ -62,7 +63,8 @@ impl Backlog {
 /// The connection to the server that has a lock. The default methods suit a local table, in memory
 /// or in a file.
 ///
-/// The server of a lock may change, so nobody keeps a link for longer than one step.
+/// A lock may move to another server, so callers get the link anew for each step instead of keeping
+/// it.
 pub(crate) trait Link: fmt::Debug {
     /// Whether waiters are notified of their turn. If not, they poll.
     fn notifies_waiters(&self) -> bool {
@@ -76,8 +78,8 @@ pub(crate) trait Link: fmt::Debug {
     /// Undoes [`Link::subscribe`].
     fn unsubscribe(&self, _listener: &Rc<ReleaseListener>) {}
 
-    /// Reports changes by others to the watch's key as soon as the server notices them, if it can
-    /// do so earlier than a request would.
+    /// Asks the server to report when another client changes the watch's key, so that the change is
+    /// noticed before the next request. Returns whether the key is watched.
     fn watch(&self, _watch: &Rc<Watch>) -> Watched {
         Watched::Never
     }
@@ -88,8 +90,9 @@ pub(crate) trait Link: fmt::Debug {
         Box::pin(ready(None))
     }
 
-    /// Finds out which keys a script may use together at this lock's server, by the same signs that
-    /// permit batches. Yields `None` if that is not known in time, or there is no server.
+    /// Finds out which keys a script may use together at this lock's server, by the same checks
+    /// that decide whether requests may be batched. Yields `None` if that is not known in time, or
+    /// there is no server.
     fn key_space(self: Rc<Self>, _key: LockKey, _limit: Duration) -> PendingKeySpace {
         Box::pin(ready(None))
     }
@@ -109,8 +112,9 @@ pub(crate) trait Link: fmt::Debug {
         Backlog::default()
     }
 
-    /// Updates the [backlog](Link::backlog) in the background, by a plain command about this lock,
-    /// unless other commands do that or one was sent a few seconds ago.
+    /// Updates the [backlog](Link::backlog) in the background, by timing a plain command about this
+    /// lock. Does nothing if other commands keep the backlog up to date, or if one was sent a few
+    /// seconds ago.
     fn measure_backlog(&self, _key: &LockKey) {}
 
     /// The error of the last attempt to connect, unless it succeeded or was several seconds ago.
@@ -129,9 +133,10 @@ pub(crate) trait Link: fmt::Debug {
         false
     }
 
-    /// Resolves when it makes sense to repeat a request: once a slow server has answered those that
-    /// have timed out, and after a failed attempt to connect, when the next one may succeed. The link
-    /// keeps trying to connect while a caller awaits this, so callers need not send requests to find out.
+    /// Resolves when it makes sense to repeat a request. For a slow server, that is once it has
+    /// answered the requests that timed out. After a failure to connect, it is when the next
+    /// attempt may succeed. The link keeps trying to connect while a caller awaits this, so callers
+    /// need not send requests to find out.
     fn reachable(self: Rc<Self>) -> Reach {
         Box::pin(ready(()))
     }

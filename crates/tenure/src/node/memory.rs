@@ -39,8 +39,8 @@ struct Subscriber {
 }
 
 impl Subscriber {
-    /// Sends a notification to the client. If the client has just ended, the notification is lost,
-    /// and its waiter is skipped after its grant, as on a server.
+    /// Sends a notification to the client. If the client has just ended, the notification is lost.
+    /// Its waiter is then skipped once the grant expires, as on a server.
     fn notify(&self, notification: Notification) {
         if let Some(work) = &self.work {
             work.expect();

@@ -65,8 +65,8 @@ pub(crate) type PendingData = Pending<DataReply>;
 /// a given key is affected.
 pub(crate) type OnMove = Box<dyn Fn(&dyn Fn(&LockKey) -> bool)>;
 
-/// One vote: it carries out ops, each at the server that has the op's lock. Used by the engine's
-/// thread only.
+/// A node, which has one vote. It carries out each op at the server that has the op's lock. Used by
+/// the engine's thread only.
 pub(crate) trait Node: fmt::Debug {
     /// The name in errors and logs: the address without user and password.
     fn name(&self) -> &Arc<str>;
@@ -122,13 +122,14 @@ pub(crate) trait Node: fmt::Debug {
         None
     }
 
-    /// Whether a grant counts only after a renewal, which replicas acknowledge.
+    /// Whether replicas must acknowledge a grant before it is valid. The client gets that
+    /// acknowledgement through a renewal.
     fn needs_acknowledgement(&self) -> bool {
         false
     }
 
     /// Returns a guard that the caller keeps for as long as it holds a lease or acquires one.
-    /// Meanwhile the node follows failovers, and replaces a connection that has ended.
+    /// Meanwhile the node watches for failovers, and replaces a connection that has ended.
     fn in_use(&self) -> InUse {
         InUse::default()
     }
@@ -141,8 +142,8 @@ pub(crate) trait Node: fmt::Debug {
         0
     }
 
-    /// Whether the program may exit: the operating system has every release, and nothing queued
-    /// before a release can make the server discard it.
+    /// Whether the program can exit without losing a release. Every release must have been passed
+    /// to the operating system, and nothing queued before it may cause the server to discard it.
     fn is_drained(&self) -> bool;
 
     /// Converts the error text that the node has returned for one of several keys in a request into
@@ -234,6 +235,6 @@ pub(crate) fn open(
     node
 }
 
-/// The longest time that a command may sit in the buffers of a dead connection, or of a stopped
+/// The longest time that a command may sit in the buffers of a dead connection, or of a frozen
 /// server.
 pub(crate) const LATEST_ARRIVAL: Duration = Duration::from_secs(60);

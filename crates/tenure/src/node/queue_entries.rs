@@ -1,8 +1,9 @@
 //! The entries that one waiter may have in a queue.
 //!
-//! An entry names the channel of a connection, so a waiter has a new one after each reconnection or
-//! failover. A request can remove only one earlier entry. If that is the wrong one, the waiter
-//! stands in the queue twice, and behind its own dead entry it does not know that it is the first.
+//! An entry names the channel of a connection, so a waiter gets a new entry after each reconnection
+//! or failover. A request can remove only one earlier entry, so this module tracks which one is
+//! most likely still queued. Otherwise the waiter could be queued twice, and wait behind its own
+//! dead entry without knowing that it is first.
 
 use smallvec::SmallVec;
 use tenure_core::{Entry, WaiterInfo};
@@ -16,7 +17,7 @@ pub(super) struct QueueEntries(SmallVec<[(Entry, Presence); 1]>);
 enum Presence {
     /// The server has refused the entry, or a later request has removed it.
     Absent,
-    /// Only one request has carried the entry, and has not been refused so far.
+    /// Exactly one request was sent with the entry, and the server has not refused it so far.
     Requested,
     /// A request with an unknown outcome has carried the entry.
     Possible,
@@ -80,9 +81,9 @@ impl QueueEntries {
     }
 }
 
-/// The most entries remembered for one waiter. Far fewer connections break in the minute in which
-/// their last commands may still arrive. An older entry that is still in the queue has no
-/// subscriber, so the server removes it when found.
+/// The most entries remembered for one waiter. A broken connection's commands may arrive for up to
+/// a minute, and far fewer connections than this break in that time. If a forgotten entry is still
+/// queued, its channel has no subscriber, so the server removes it when it finds it.
 const MAX_ENTRIES: usize = 64;
 
 #[cfg(test)]

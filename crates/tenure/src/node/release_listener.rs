@@ -35,7 +35,8 @@ impl ReleaseListener {
         self.notify.notified().await;
     }
 
-    /// Whether a node has reported, since the last call, that enough other clients listen.
+    /// Whether a node has reported, since the last call, that more than `MAX_CLIENTS` clients
+    /// listen for this lock.
     pub(crate) fn take_crowded(&self) -> bool {
         self.is_crowded.take()
     }
@@ -90,9 +91,10 @@ impl ReleaseListeners {
     }
 }
 
-/// The most clients that should listen for one lock's releases. This many clients retry about a
-/// millisecond apart in the shortest jitter window. More would hardly shorten the time for which
-/// the lock is free, and would split the votes.
+/// The most clients that should listen for one lock's releases. After a release they retry at
+/// random delays, and this many are about a millisecond apart in the shortest range of delays. More
+/// listeners would hardly take the lock sooner, and their attempts would collide and split the
+/// quorum's votes.
 const MAX_CLIENTS: u64 = 8;
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use crate::error::NodeError;
 /// The pending result of a read.
 pub(crate) type PendingRead<T> = Pin<Box<dyn Future<Output = Result<T, NodeError>>>>;
 
-/// A table in memory or in a file. Each call holds it only briefly.
+/// Read access to a table in memory or in a file. Each call locks the table only briefly.
 pub(crate) trait Rows {
     /// Returns one page of keys, from `first` on. Rows with only a fencing token are left out.
     fn keys_from(&self, first: Vec<u8>) -> PendingRead<KeyPage>;

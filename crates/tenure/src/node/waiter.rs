@@ -23,8 +23,8 @@ pub(crate) enum WaiterEvent {
     /// The lock was handed to the waiter, with this fencing token.
     Granted(FencingToken),
     /// The lock was handed to another waiter, or left free for other libraries if `granted` is
-    /// `Channel::nobody`. This waiter becomes the successor watch: it checks the lock when that
-    /// turn ends, in case nobody has taken the lock up.
+    /// `Channel::nobody`. The waiter that gets this event should check the lock after
+    /// `grant_ttl_ms`, in case nobody has taken it up.
     SuccessorWatch { grant_ttl_ms: u64, granted: Channel },
 }
 
@@ -47,7 +47,8 @@ pub(crate) struct QueueWaiter {
     /// Whether a connection has ended before it answered a request with this lock token, so that
     /// the request may still be executed.
     ambiguous: Cell<bool>,
-    /// What the latest reply proves about a hand-over. `None` during an attempt.
+    /// What the latest reply allows this waiter to conclude about a later hand-over. If the proof
+    /// covers a grant, the waiter need not confirm it with the node. `None` during an attempt.
     pub(crate) proof: Cell<Option<GrantProof>>,
     event: RefCell<Option<WaiterEvent>>,
     changed: Notify,
@@ -93,8 +94,8 @@ impl QueueWaiter {
         self.entries.borrow_mut().record_refused();
     }
 
-    /// Records that the server has queued the waiter. If another of its entries may still be there,
-    /// the waiter asks again, which removes that one.
+    /// Records that the server has queued the waiter. If an older entry of the waiter may still be
+    /// queued, wakes the waiter, whose next request removes that entry.
     pub(super) fn record_queued(&self, waiter_info: &WaiterInfo) {
         let mut entries = self.entries.borrow_mut();
         entries.record_queued(waiter_info);
@@ -123,9 +124,10 @@ impl QueueWaiter {
         PendingCleanup { entries: self.entries.borrow().all(), ambiguous: self.ambiguous.get() }
     }
 
-    /// Like `cleanup`, for a waiter that holds the lock. A grant removes its entry from the queue,
-    /// so only late commands matter. But if it `has_queued`, its release names the entry, which
-    /// tells the node that the other waiters of this connection belong to a running client.
+    /// Like `cleanup`, for a waiter that holds the lock. The grant has removed its queue entry, so
+    /// there is usually nothing to clean up unless a late command may arrive. But if `has_queued`
+    /// is set, the release names the entry anyway. That tells the node that this connection's other
+    /// waiters belong to a running client.
     pub(crate) fn cleanup_as_holder(&self, has_queued: bool) -> PendingCleanup {
         if self.ambiguous.get() || has_queued { self.cleanup() } else { PendingCleanup::default() }
     }
@@ -235,7 +237,8 @@ impl Waiters {
         }
     }
 
-    /// Delivers a message. If the waiter is gone, its release removes the grant.
+    /// Delivers a notification to its waiter. A grant for a waiter that is gone is ignored, since
+    /// that waiter's release removes the grant.
     pub(super) fn deliver(&self, wake: Notification) {
         let channel = wake.to().clone();
         let (token, event) = match wake {
@@ -250,8 +253,8 @@ impl Waiters {
             }
             Notification::Free { to } => return self.listeners.notify(to.as_bytes()),
         };
-        // Ignore a message on an earlier channel: the waiter may still be in the queue of a
-        // replaced primary.
+        // Deliver only messages on the waiter's current channel. One on an earlier channel may come
+        // from a replaced primary that still has the waiter queued.
         if let Some(waiter) = self.get(&token)
             && waiter.channel() == Some(channel)
         {
@@ -285,7 +288,8 @@ impl Waiters {
         self.wake_those(|_| true);
     }
 
-    /// Wakes the waiters whose channel will get no message.
+    /// Wakes the waiters whose channel is dead according to `is_dead`, since no message will reach
+    /// them.
     pub(super) fn wake_if(&self, is_dead: impl Fn(&Channel) -> bool) {
         self.wake_those(|waiter| waiter.channel().is_some_and(|channel| is_dead(&channel)));
     }
@@ -301,8 +305,8 @@ impl Waiters {
     }
 }
 
-/// The fewest registered waiters at which dropped ones are swept out. With fewer, a sweep is not
-/// worthwhile.
+/// The number of registered waiters from which `add` removes the dropped ones. With fewer, that is
+/// not worthwhile.
 const MIN_SWEEP: usize = 256;
 
 #[cfg(test)]

@@ -31,7 +31,8 @@ pub(crate) struct Watch {
 pub(crate) enum Awaited {
     /// The key no longer contains the token.
     Loss(Token),
-    /// The key no longer exists. Its holder also changes it at each renewal.
+    /// The key no longer exists. Other changes are ignored, since the holder changes the key at
+    /// each renewal.
     Release,
     /// A holder that uses another library has released the lock. Another client of that library may
     /// take it at once, so any change counts, and the key is not read first.
@@ -60,8 +61,8 @@ impl Watch {
         &self.key
     }
 
-    /// Whether a waiter relies on this watch instead of polling. A holder renews its lease in any
-    /// case.
+    /// Whether a waiter relies on this watch instead of polling. That is false for a holder's watch
+    /// (`Awaited::Loss`), since the holder sends its renewals in any case.
     pub(super) fn replaces_polls(&self) -> bool {
         !matches!(self.awaited, Awaited::Loss(_))
     }
@@ -95,7 +96,8 @@ pub(crate) enum Watched {
     Yes,
     /// The node watches too many keys already.
     Full,
-    /// The node cannot watch keys. If that changes while the watch exists, it begins to work.
+    /// The node cannot watch keys. If it gains that ability while the watch still exists, the watch
+    /// starts to work.
     Never,
 }
 
@@ -129,7 +131,8 @@ impl Watches {
         watches.is_some_and(|watches| watches.iter().any(|watch| watch.strong_count() > 0))
     }
 
-    /// Whether any key is watched. Forgets the ended watches that it passes, so that it stays cheap.
+    /// Whether any key is watched. Removes the dropped watches that it finds on the way, so that
+    /// later calls stay cheap.
     pub(super) fn are_there_any(&self) -> bool {
         let mut by_key = self.0.borrow_mut();
         while let Some(first) = by_key.first_entry() {

@@ -1,4 +1,4 @@
-//! The host of an engine: the seam between it and the operating system.
+//! The interface through which a simulation replaces an engine's operating system.
 
 use std::{
     cell::RefCell,
@@ -58,12 +58,13 @@ thread_local! {
     static CURRENT: RefCell<Option<Rc<dyn Host>>> = const { RefCell::new(None) };
 }
 
-/// Makes this the host of the code on this thread, until the result is dropped.
+/// Makes tenure's code on this thread use `host` instead of the operating system, until the
+/// returned guard is dropped.
 pub fn enter(host: Rc<dyn Host>) -> Entered {
     Entered(CURRENT.replace(Some(host)))
 }
 
-/// The host of the code that is running.
+/// The simulated host that `enter` has set for this thread, if any.
 pub(crate) fn current() -> Option<Rc<dyn Host>> {
     CURRENT.with_borrow(Clone::clone)
 }
@@ -84,5 +85,5 @@ impl Drop for Entered {
     }
 }
 
-/// The future of an engine without a thread.
+/// An engine's main loop as a future, which a simulated host polls in place of starting a thread.
 pub type Running = Pin<Box<dyn Future<Output = ()>>>;

@@ -1,7 +1,7 @@
-//! Translates addresses as other clients write them into our form.
+//! Translates addresses from the syntax of other Redis clients into tenure's syntax.
 //!
-//! An address in our form keeps its meaning. What has no translation stays as it is, for the parser
-//! to refuse.
+//! An address in tenure's syntax keeps its meaning. Any part without a translation is left
+//! unchanged, so that the parser refuses it.
 
 mod query;
 
@@ -12,8 +12,8 @@ use self::query::Query;
 pub(super) fn unquoted(text: &str) -> &str {
     let within = |quote: char| {
         let inner = text.strip_prefix(quote)?.strip_suffix(quote)?;
-        // With a further quote inside, the outer ones belong to the first and the last address of a
-        // list.
+        // If the text contains a further quote, it is a list of addresses that are quoted one by
+        // one. The outer quotes are then not a pair, so keep them.
         (!inner.contains(quote)).then_some(inner)
     };
     QUOTES.into_iter().find_map(within).unwrap_or(text)
@@ -57,7 +57,8 @@ pub(super) fn translate(address: &str) -> Result<(String, String), String> {
 }
 
 /// Whether the text looks like `host:port`. The port is required, so that a mistyped word is not
-/// looked up as a host. A list of hosts passes too, since the parser has the better advice for it.
+/// looked up as a host. A list of hosts is accepted too, since the parser refuses it later with a
+/// more helpful error.
 fn is_host_and_port(text: &str) -> bool {
     let Some((host, port)) = text.rsplit_once(':') else { return false };
     let is_of_host = |c: char| c.is_alphanumeric() || "-._[]:%,".contains(c);

@@ -4,7 +4,7 @@ use std::fmt;
 
 use crate::address::settings::{self, INSECURE, names_file, pairs};
 
-/// The settings of one address, with our names.
+/// The settings of one address, translated to tenure's names.
 #[derive(Default)]
 pub(super) struct Query {
     /// The settings to pass on to the parser, each as `name=value`.
@@ -13,8 +13,8 @@ pub(super) struct Query {
     encrypts: Option<bool>,
     /// Whether to verify the server's certificate, and the setting that says so.
     verifies: Option<(bool, &'static str)>,
-    /// Whether `ssl_check_hostname` is off. Python's `ssl` demands that of anyone who turns
-    /// verification off.
+    /// Whether `ssl_check_hostname` is off. Python's `ssl` module requires this whenever
+    /// certificate verification is turned off.
     ignores_host_name: bool,
 }
 
@@ -67,8 +67,8 @@ impl Query {
     }
 
     fn add(&mut self, given: &str, value: &str) -> Result<(), String> {
-        // Pass a value with an `@` on to the parser, which refuses it, since all before the `@` may
-        // be a password.
+        // An `@` in the value may end a login, so the text before it may be part of a password.
+        // Pass such a setting on to the parser, which refuses it without showing that text.
         let may_end_login = value.contains('@');
         match meaning(given) {
             Some((_, Meaning::Ours(name))) => self.keep(name, value)?,
@@ -128,7 +128,7 @@ impl fmt::Display for Query {
     }
 }
 
-/// The usual spelling of a setting, and its meaning.
+/// Looks up a setting by any of its spellings. Returns its usual spelling and its meaning.
 fn meaning(given: &str) -> Option<(&'static str, Meaning)> {
     let ours = settings::all().map(|name| (name, Meaning::Ours(name)));
     ours.chain(OF_OTHERS).find(|(name, _)| is_same(name, given))
@@ -161,7 +161,8 @@ fn flag(name: &str, value: &str) -> Result<bool, String> {
 fn requires_certificate(value: &str) -> Result<bool, String> {
     match value.to_ascii_lowercase().trim_start_matches("cert_") {
         "none" => Ok(false),
-        // A server always sends a certificate, so Python verifies it in both cases.
+        // Python verifies an `optional` certificate if there is one, and a server always sends one.
+        // So both values turn verification on.
         "optional" | "required" => Ok(true),
         _ => Err("`ssl_cert_reqs` must be `required`, `optional` or `none`".into()),
     }

@@ -37,7 +37,7 @@ impl Authorities {
     }
 
     /// Reads the certificates again, and returns a new verifier if they may differ from those of
-    /// `last`. The host's are read only if `includes_host` is set.
+    /// `last`. The host's authorities are read again only if `includes_host` is set.
     pub(super) fn changed(
         &self,
         last: &Verifier,

@@ -11,8 +11,8 @@ use super::Tls;
 type Expiry = Result<Duration, &'static str>;
 
 impl Tls {
-    /// Returns when the certificates of the `server`, of its `authority` and of the `client`
-    /// expire, as far as they exist. `chain` is what the server has presented.
+    /// Returns the expiry of each certificate that is in use, labelled `server`, `authority` or
+    /// `client`. `chain` is the certificate chain that the server has presented.
     pub(crate) fn expiries(&self, chain: &[CertificateDer<'_>]) -> Vec<(&'static str, Expiry)> {
         let mut expiries = vec![("server", end_of_first(chain))];
         let content = self.files.as_ref().map(super::Files::last);
@@ -35,7 +35,7 @@ fn end_of_first(chain: &[CertificateDer<'_>]) -> Expiry {
 }
 
 /// Returns the earliest expiry among the issuers of a chain. During a rotation an issuer has
-/// several certificates, of which the latest counts.
+/// several certificates, and the one that expires last is used.
 fn end_of_issuers(
     chain: &[CertificateDer<'_>],
     trusted: &[CertificateDer<'_>],

@@ -7,7 +7,7 @@ use tokio_rustls::rustls::sign::CertifiedKey;
 use super::{pem, provider, verifier::public_key};
 use crate::address::file::NamedFile;
 
-/// The files in `cert` and `key`.
+/// The files of a client certificate and its private key, from the settings `cert` and `key`.
 pub(super) struct Identity {
     pub(super) cert: NamedFile,
     pub(super) key: NamedFile,
@@ -20,8 +20,8 @@ impl Identity {
 
     /// Reads both files, and checks that they belong together.
     pub(super) fn read(&self) -> Result<Arc<CertifiedKey>, String> {
-        // Try twice: even if both files are replaced atomically, that may happen between the two
-        // reads.
+        // Try twice: if the files are replaced between the two reads, the certificate and the key
+        // do not match, even if each replacement is atomic.
         self.read_once().or_else(|_| self.read_once())
     }
 

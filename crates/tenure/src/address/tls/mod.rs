@@ -1,7 +1,7 @@
 //! How to encrypt connections, and which certificates to trust.
 //!
-//! The files in an address are read here, so a bad file is refused before anything is sent, and
-//! again for each connection.
+//! The files that an address names are read when the address is parsed, so that a bad file is
+//! refused before anything is sent. They are read again for each connection.
 
 mod authorities;
 mod expiry;
@@ -122,15 +122,15 @@ impl Tls {
         })
     }
 
-    /// Reads the files again, which blocks if the file system hangs. The authorities of the host
-    /// are included only on demand, since they take milliseconds.
+    /// Reads the files again, which blocks if the file system hangs. The host's authorities take
+    /// milliseconds to read, so they are read only if `includes_host` is set.
     ///
-    /// If a file has changed, there is a new configuration, which resumes no earlier session.
+    /// If a file has changed, the configuration is rebuilt, and no earlier TLS session is resumed.
     ///
     /// # Errors
     ///
-    /// Why the authorities or the client's certificate stay as they were, as in the middle of a
-    /// rotation. The other of the two is renewed nevertheless.
+    /// If the authorities or the client's certificate cannot be reloaded, as in the middle of a
+    /// rotation. That part keeps its old content, but the other part is still reloaded.
     fn read_again(&self, includes_host: bool) -> Result<(), String> {
         let Some(files) = &self.files else { return Ok(()) };
         let mut content = files.last();
@@ -163,7 +163,7 @@ impl Tls {
     }
 }
 
-/// The same configuration, for a handshake that offers no earlier session.
+/// Returns a copy of `config` with session resumption turned off.
 pub(crate) fn without_resumption(config: &ClientConfig) -> Arc<ClientConfig> {
     let mut config = config.clone();
     config.resumption = Resumption::disabled();

@@ -63,8 +63,8 @@ impl TlsOptions {
         Self { accepts_any: true, ..self }
     }
 
-    /// Whether these options make sense only with TLS. Additional authorities do not count, since
-    /// they are only a default.
+    /// Whether an option is set that makes sense only with TLS. `additional_authorities` is ignored
+    /// here, since it is only a default.
     pub(crate) fn needs_tls(&self) -> bool {
         !self.settings().is_empty()
     }

@@ -43,8 +43,8 @@ pub(super) fn unusable(file: &NamedFile, error: &dyn Display) -> String {
     format!("{} cannot be used: {error}", file.name())
 }
 
-/// Returns the message for a file that is not valid PEM. It omits the parser's own text, which may
-/// repeat a line of the file, and so a whole key that has lost its line breaks.
+/// Returns the message for a file that is not valid PEM. It omits the parser's own message, which
+/// may quote a line of the file. If a key has lost its line breaks, that line is the whole key.
 fn malformed(file: &NamedFile, error: &Error) -> String {
     match error {
         Error::MissingSectionEnd { .. } => unusable(file, &"the line `-----END …` is missing"),

@@ -1,5 +1,5 @@
-//! Reads the files of TLS again on a thread of its own, since a file system may hang, and the
-//! engine's thread must go on to renew leases and to report losses.
+//! Reloads the TLS files on a separate thread. A file system may hang, and the engine's thread must
+//! stay free to renew leases and to report losses.
 
 use std::{
     sync::{Arc, Mutex},
@@ -26,8 +26,9 @@ struct State {
 }
 
 impl Tls {
-    /// Begins to read the files again. The result completes when the configuration is up to date.
-    /// `None` if there is nothing to read, or if an earlier reading has not ended.
+    /// Starts a thread that reloads the files, and returns a receiver that completes when the
+    /// reload ends. Returns `None` if there is nothing to reload, or if an earlier reload is still
+    /// running.
     pub(crate) fn renew(self: &Arc<Self>) -> Option<oneshot::Receiver<()>> {
         let mut state = lock(&self.renewal.0);
         if state.is_reading || !(state.includes_host || self.has_changing_files()) {
@@ -58,8 +59,8 @@ impl Tls {
         lock(&self.renewal.0).includes_host = self.trust() == Trust::Host;
     }
 
-    /// Records that the reload has timed out. Called when a connection goes on without waiting for
-    /// its end.
+    /// Records that the reload has timed out. Called when a connection stops waiting for the
+    /// reload.
     pub(crate) fn give_up_renewal(&self) {
         let mut state = lock(&self.renewal.0);
         if state.is_reading {
@@ -67,7 +68,8 @@ impl Tls {
         }
     }
 
-    /// Why the configuration may be older than the files.
+    /// Returns why the last reload failed or timed out, if it did. The configuration may then be
+    /// older than the files.
     pub(crate) fn renewal_trouble(&self) -> Option<String> {
         lock(&self.renewal.0).trouble.clone()
     }

@@ -1,7 +1,8 @@
 //! Verifies the certificate of a server.
 //!
-//! The rules are those of rustls, with one addition: a self-signed certificate that is itself among
-//! the trusted ones is accepted in the forms that OpenSSL makes by default.
+//! The rules are those of rustls, with one addition. A self-signed certificate that is itself in
+//! the trusted set is accepted even in the forms that OpenSSL makes by default, which rustls
+//! refuses.
 
 use std::sync::Arc;
 
@@ -70,7 +71,8 @@ impl Verifier {
         let algorithms = self.algorithms.all;
         verify_server_cert_signed_by_trust_anchor(&parsed, roots, intermediates, now, algorithms)
             .map_err(|error| match is_of_version(&error) {
-            // The server has also sent its root, which is old and not among the trusted ones.
+            // An unsupported X.509 version here means that the server has also sent an old root
+            // certificate that is not trusted. So report an unknown issuer.
             true => CertificateError::UnknownIssuer.into(),
             false => error,
         })?;
@@ -96,8 +98,8 @@ impl ServerCertVerifier for Verifier {
                 return Err(error);
             }
             if !self.certificates.iter().any(|trusted| trusted == certificate) {
-                // The certificate is self-signed and not trusted. The remedy is to trust it, so
-                // report that instead of any objection of rustls to its form.
+                // The certificate is self-signed and not trusted. The user needs to trust it, so
+                // report an unknown issuer rather than any objection of rustls to its form.
                 check_dates(fields, now)?;
                 return Err(unknown_unless_misnamed(error));
             }
@@ -116,8 +118,9 @@ impl ServerCertVerifier for Verifier {
             return verify_tls12_signature(message, certificate, signed, &self.algorithms)
                 .map_err(of_key);
         }
-        // rustls cannot parse this certificate, and has no TLS 1.2 verification for a bare key. A
-        // signature scheme of TLS 1.2 names no curve, so it stands for several algorithms.
+        // rustls cannot parse this certificate, and has no TLS 1.2 verification for a bare key, so
+        // verify the signature with webpki. A TLS 1.2 signature scheme names no curve, so try each
+        // algorithm that the scheme stands for.
         let key = public_key(certificate).map_err(other)?;
         let key = webpki::RawPublicKeyEntity::try_from(&key).map_err(other)?;
         let schemes = self.algorithms.mapping.iter().filter(|(scheme, _)| *scheme == signed.scheme);
@@ -143,7 +146,7 @@ impl ServerCertVerifier for Verifier {
     }
 }
 
-/// The public key in a certificate, also in one of X.509 version 1. Verifies nothing.
+/// Extracts the public key from a certificate, even one of X.509 version 1, without verifying it.
 pub(super) fn public_key(
     certificate: &CertificateDer<'_>,
 ) -> Result<SubjectPublicKeyInfoDer<'static>, webpki::Error> {
@@ -152,8 +155,9 @@ pub(super) fn public_key(
 
 /// Verifies a self-signed certificate that is among the trusted ones, byte for byte.
 ///
-/// It may have CA:TRUE or version 1, and it needs no name: whoever has its key could sign a
-/// certificate for any name. If it has names, they count.
+/// The certificate may have `CA:TRUE` or X.509 version 1. It need not name the server, since
+/// whoever has its key could sign a certificate for any name. If it does list names, one must
+/// match.
 fn verify_trusted(
     certificate: &CertificateDer<'_>,
     fields: &TbsCertificate,
@@ -196,9 +200,9 @@ fn is_of_version(error: &Error) -> bool {
     matches!(why.downcast_ref(), Some(webpki::Error::UnsupportedCertVersion))
 }
 
-/// Turns any error but a wrong server name into `UnknownIssuer`. rustls checks the name last, so
-/// that error means that the issuer is trusted, and merely has the same name as the certificate's
-/// subject.
+/// Turns any error except a wrong server name into `UnknownIssuer`. rustls checks the name last, so
+/// a wrong name means that the issuer is trusted. The certificate then only looks self-signed,
+/// since its subject has the same name as its issuer.
 fn unknown_unless_misnamed(error: Error) -> Error {
     match error {
         Error::InvalidCertificate(CertificateError::NotValidForNameContext { .. }) => error,
@@ -206,8 +210,8 @@ fn unknown_unless_misnamed(error: Error) -> Error {
     }
 }
 
-/// The server's signature of the handshake is invalid. rustls reports that like an invalid
-/// signature of its authority, which has another remedy.
+/// The error for an invalid handshake signature of the server. rustls uses one error for this and
+/// for an invalid signature of the certificate's issuer, but the two need different remedies.
 #[derive(Debug, thiserror::Error)]
 #[error("its key is too weak or of an unknown type, or the server does not have it")]
 struct UnfitKey;

@@ -1,4 +1,5 @@
-//! Whether this user gets locks at the servers, and at which level.
+//! Rules that check whether this user can acquire locks at the servers, and which features the
+//! servers offer.
 
 use crate::{
     doctor::{
@@ -19,7 +20,7 @@ pub(super) fn trial(server: &ServerFacts, can_spare_one: bool) -> Option<Finding
     }
     let error = server.trouble()?;
     let id = match error.kind() {
-        // The rule about replicas reports it.
+        // `replication::missing` reports this failure.
         Kind::NotAcknowledged => return None,
         Kind::Unreachable | Kind::TimedOut | Kind::Disconnected => "unreachable",
         Kind::NoPermission => "permissions",

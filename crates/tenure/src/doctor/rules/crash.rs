@@ -6,8 +6,8 @@ use crate::doctor::{
     facts::{Facts, ServerFacts, supporters},
 };
 
-/// Predicts the outage after a crash, and whether a lock may get a second holder. `found` has the
-/// findings and the unknowns.
+/// Predicts the outage after a crash, and whether a lock may get a second holder. `found` has all
+/// findings, including the checks that could not be made.
 pub(super) fn predict(facts: &Facts, servers: &[Server], found: &[Finding]) -> Option<Crash> {
     let outage = match facts.setup {
         Setup::Memory | Setup::Store => return None,
@@ -48,14 +48,16 @@ fn of_quorum(servers: &[Server]) -> Outage {
 
 fn of_primary(server: &ServerFacts, facts: &Facts) -> Outage {
     let Some(connected) = server.connected_replicas() else { return Outage::Unknown };
-    // The promoted replica is no longer one, so the successor has one replica fewer.
+    // After a failover, the new primary has one replica fewer. If that is too few for `?replicas=N`
+    // or `min-replicas-to-write`, locks stop until the crashed server is back.
     let demanded = demanded_replicas(server);
     if connected <= facts.acknowledged.max(demanded.unwrap_or_default()) {
         return Outage::UntilRestart;
     }
     let is_watched = match facts.setup {
         Setup::Sentinel => !supporters(&facts.sentinels, &server.name).is_empty(),
-        // Behind a plain address, a hosted service may fail over without showing how.
+        // Of the other setups, only a cluster is known to fail over. A hosted service behind a
+        // plain address may do so too, but does not show it.
         _ => facts.fails_over(),
     };
     match failover::no_failover(server, facts) {
@@ -65,7 +67,8 @@ fn of_primary(server: &ServerFacts, facts: &Facts) -> Outage {
     }
 }
 
-/// The highest `min-replicas-to-write` of a primary and its replicas; `None` if one hides it.
+/// Returns the highest `min-replicas-to-write` of a primary and its replicas, or `None` if one of
+/// them hides the setting.
 fn demanded_replicas(server: &ServerFacts) -> Option<u64> {
     let replicas = server.replicas.iter().filter_map(|replica| replica.readings.as_ref().ok());
     let mut all = server.readings.iter().chain(replicas);

@@ -30,8 +30,8 @@ pub(super) fn eviction(readings: &Readings) -> Option<Finding> {
     Some(noted(readings, finding.text("policy", &memory.policy)))
 }
 
-/// Warns of a server that uses nine tenths of its memory limit or more. A server that evicts keys
-/// is left out: it is always nearly full, and has a graver finding.
+/// Warns of a server that uses nine tenths of its memory limit or more. Skips a server that evicts
+/// keys, since it is always nearly full, and `eviction` already reports it as critical.
 pub(super) fn memory_full(readings: &Readings) -> Option<Finding> {
     let memory = readings.memory.as_ref().ok()?;
     let max = memory.max?;
@@ -170,8 +170,9 @@ fn size(bytes: u64) -> String {
     if bytes < 10 * MIB { format!("{} KiB", bytes / 1_024) } else { format!("{} MiB", bytes / MIB) }
 }
 
-/// The advice to turn on syncing in the running server. A server that starts with `appendonly yes`
-/// ignores its snapshot, so it must write the append-only file first.
+/// The advice to turn on syncing while the server runs. A server that is restarted with
+/// `appendonly yes` ignores its snapshot, so the append-only file must be written before any
+/// restart.
 const SYNC: &str = "run `CONFIG SET appendonly yes`, `CONFIG SET appendfsync always` and \
     `CONFIG SET no-appendfsync-on-rewrite no`, wait until `INFO persistence` shows \
     aof_rewrite_in_progress and aof_rewrite_scheduled at 0";
@@ -185,6 +186,6 @@ const KEEPS_LOCKS: &str = "whether it keeps locks over a crash";
 
 const MIB: u64 = 1_024 * 1_024;
 
-/// The memory of fence keys above which a server without a memory limit gets a warning: that of
-/// about two million lock names.
+/// If a server has no memory limit, it gets a warning when its fence keys take more than this. That
+/// is about two million lock names.
 const MANY_BYTES: u64 = 256 * MIB;

@@ -15,15 +15,15 @@ use crate::doctor::{
 pub(super) fn no_failover(server: &ServerFacts, facts: &Facts) -> Option<Finding> {
     match facts.setup {
         Setup::Sentinel => by_sentinels(server, facts),
-        // A shard without replicas was not meant to fail over.
+        // Skip a shard without replicas, which is evidently not meant to fail over.
         Setup::Cluster if !server.is_alone() => in_cluster(server),
         _ => None,
     }
 }
 
-/// Checks that the sentinels could fail this primary over. It counts them in the same way as
-/// `SENTINEL CKQUORUM`, a command that would need one more permission. The view of the sentinel
-/// that knows the most others decides, since a new one meets them only gradually.
+/// Checks that the sentinels could fail this primary over. It counts them as `SENTINEL CKQUORUM`
+/// does, but avoids that command, which needs one more permission. It uses the view of the sentinel
+/// that knows the most others, since a new sentinel discovers them only gradually.
 fn by_sentinels(server: &ServerFacts, facts: &Facts) -> Option<Finding> {
     let views = supporters(&facts.sentinels, &server.name);
     let best = views.into_iter().max_by_key(|view| view.sentinels)?;
@@ -96,8 +96,9 @@ fn candidates(server: &ServerFacts, setup: Setup) -> u64 {
 /// Warns if the TTL is too short for leases to outlast a failover. A lease survives an outage of 64
 /// % of its TTL, and a failover ends a few seconds after the failure is detected.
 pub(super) fn failover_time(readings: &Readings, facts: &Facts, ttl: Duration) -> Option<Finding> {
-    // A cluster may take twice its time-out to agree on a failure: half of it until the next ping,
-    // all of it for the answer, and half for the gossip.
+    // The TTL must be twice the time to detect a failure, plus `MARGIN`. A cluster may take twice
+    // its node timeout to detect one, hence the factor 4: half a timeout until the next ping, a
+    // whole one for the answer, and half for the gossip.
     let (setting, timeout, factor) = match facts.setup {
         Setup::Cluster => ("cluster-node-timeout", readings.node_timeout.clone(), 4),
         Setup::Sentinel => ("down-after-milliseconds", down_after(&facts.sentinels)?, 2),
@@ -133,8 +134,8 @@ pub(super) fn failover_time(readings: &Readings, facts: &Facts, ttl: Duration) -
     Some(finding)
 }
 
-/// Returns the longest `down-after-milliseconds` that a sentinel shows, or else why a sentinel
-/// hides it. `None` if no sentinel gives either.
+/// Returns the longest `down-after-milliseconds` among the sentinels. If none shows it, returns the
+/// reason why a sentinel hides its view, or `None` if there is no such sentinel.
 fn down_after(sentinels: &[SentinelFacts]) -> Option<Known<Duration>> {
     let views = sentinels.iter().filter_map(SentinelFacts::monitoring);
     if let Some(longest) = views.map(|view| view.down_after).max() {
@@ -146,11 +147,11 @@ fn down_after(sentinels: &[SentinelFacts]) -> Option<Known<Duration>> {
     })
 }
 
-/// The fewest sentinels that are enough. With fewer, no majority of them is left after one has
-/// failed.
+/// The smallest safe number of sentinels. With fewer, no majority is left after one has failed.
 const MIN_SENTINELS: u64 = 3;
 
-/// What a TTL needs beyond twice the time to detect a failure, for the election and the promotion.
+/// The time that a TTL must allow for the election and the promotion, on top of twice the time to
+/// detect a failure.
 const MARGIN: Duration = Duration::from_secs(10);
 
 /// The default `--kill-after` of `tenure run` for long TTLs. The command ends its child this long

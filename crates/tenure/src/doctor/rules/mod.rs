@@ -1,4 +1,5 @@
-//! Judges the facts. Each rule is a pure function, which returns at most one finding or unknown.
+//! The doctor's rules, which turn facts into findings. Each rule is a pure function, and returns at
+//! most one finding, which may say that the check could not be made.
 
 mod access;
 mod crash;
@@ -59,7 +60,7 @@ pub(crate) fn judge(facts: &Facts, ttl: Duration) -> Report {
 fn of_readings(server: &ServerFacts, facts: &Facts, ttl: Duration) -> Vec<Finding> {
     let Some(readings) = &server.readings else { return Vec::new() };
     if server.trouble().is_some() && !readings.is_connected {
-        // The finding about its trial says why nothing is known.
+        // The server could not be reached, which the finding about its trial already reports.
         return Vec::new();
     }
     let mut found = vec![
@@ -83,8 +84,8 @@ fn of_readings(server: &ServerFacts, facts: &Facts, ttl: Duration) -> Vec<Findin
             found.push(failover::failover_time(readings, facts, ttl));
         }
     } else if server.is_declared_durable {
-        // Other servers of a quorum need no such check: after they have lost data, by a restart or
-        // by a failover, they grant no locks for a while.
+        // In a quorum, only a server that is declared durable must sync its writes. Any other
+        // server grants no locks for a while after a restart or a failover has lost its data.
         found.push(data::not_durable(readings));
     }
     found.into_iter().flatten().collect()

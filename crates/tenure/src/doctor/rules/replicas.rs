@@ -15,8 +15,8 @@ pub(super) fn judge(
     ttl: Duration,
 ) -> Vec<Finding> {
     let readings = match &replica.readings {
-        // Without a cluster or sentinels, the address that a replica announces need not work from
-        // this host.
+        // Without a cluster or sentinels, the address that a replica announces may not work from
+        // this host. So report the replica as not examined, rather than as down.
         Err(reason) if !facts.fails_over() => return vec![not_examined(reason)],
         Ok(it) if !facts.fails_over() && it.is_linked == Ok(false) => {
             return vec![not_examined("its address leads to no server that follows the primary")];
@@ -32,11 +32,12 @@ pub(super) fn judge(
         data::eviction(readings),
     ];
     if facts.fails_over() {
-        // The replica could restart empty, and be promoted before it has the data again.
+        // Check the replica's persistence too: it could restart empty, and be promoted before it
+        // has the data again.
         found.push(data::persistence(readings));
     }
     found.extend(readings.certificates.iter().map(time::certificate_expiry));
-    // No finding is critical, since no lock depends on a replica until it is promoted.
+    // Lower critical findings to warnings, since no lock depends on a replica until it is promoted.
     let at_most_a_warning =
         |it: Finding| Finding { severity: it.severity.min(Severity::Warning), ..it };
     found.into_iter().flatten().map(at_most_a_warning).collect()
@@ -86,7 +87,7 @@ fn link(readings: &Readings, facts: &Facts) -> Option<Finding> {
     }
 }
 
-/// How to make a cluster or sentinels stop counting a replica.
+/// Returns the advice on how to make a cluster or sentinels forget a replica.
 fn removal(facts: &Facts) -> String {
     let command = match facts.setup {
         Setup::Sentinel => {
@@ -111,7 +112,8 @@ fn clock(replica: &Readings, primary: &Readings, ttl: Duration) -> Option<Findin
     let lead_ms = replica.ms.saturating_sub(primary.ms);
     let distance = Duration::from_millis(lead_ms.unsigned_abs());
     let error = Duration::from_millis(replica.error_ms + primary.error_ms);
-    // A lease's drift allowance covers 1 % of its TTL.
+    // Tolerate a difference of 1 % of the TTL, since a lease's drift allowance covers that much.
+    // The tolerance stays between `MIN_NOTICED` and `MAX_ALLOWED`.
     if distance.saturating_sub(error) <= (ttl / 100).clamp(MIN_NOTICED, MAX_ALLOWED) {
         return None;
     }

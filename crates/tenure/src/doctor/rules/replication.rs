@@ -10,8 +10,9 @@ use crate::{
     error::NodeErrorKind,
 };
 
-/// Reports a primary at which too few replicas acknowledge a grant. The trial's failure counts too,
-/// since a replica that hangs is still shown as connected.
+/// Reports a primary at which too few replicas acknowledge a grant. Besides the number of connected
+/// replicas, it checks whether the trial lock went unacknowledged, since a replica that hangs is
+/// still shown as connected.
 pub(super) fn missing(server: &ServerFacts, facts: &Facts) -> Option<Finding> {
     let acknowledged = facts.acknowledged;
     let connected = server.connected_replicas();
@@ -29,8 +30,8 @@ pub(super) fn missing(server: &ServerFacts, facts: &Facts) -> Option<Finding> {
         "it grants no locks, because a grant waits for {} and {lack}",
         counted(acknowledged, "replica")
     );
-    // Advise a lower `replicas` only if too few replicas exist. Otherwise one that comes back
-    // without the lock could be promoted.
+    // Advise a lower `?replicas=N` only if fewer than N replicas exist. If some are merely down,
+    // one of them could come back without the lock and be promoted.
     let count = server.replica_count();
     let is_uneven = count < acknowledged && facts.has_uneven_shards();
     let remedy = match server.known_replicas {
@@ -55,9 +56,9 @@ pub(super) fn missing(server: &ServerFacts, facts: &Facts) -> Option<Finding> {
     Some(finding.number("acknowledged", acknowledged))
 }
 
-/// Warns if a failover could promote a replica that lacks a lock. It compares all replicas,
-/// connected or not, with the number that must acknowledge a grant. A replica that is never
-/// promoted counts too, since it may acknowledge in the place of another.
+/// Warns if a failover could promote a replica that lacks a lock. That is possible if the primary
+/// has more replicas, connected or not, than must acknowledge a grant. Replicas that can never be
+/// promoted are included, since one may acknowledge instead of the replica that is promoted.
 pub(super) fn loss(server: &ServerFacts, readings: &Readings, facts: &Facts) -> Option<Finding> {
     let acknowledged = facts.acknowledged;
     let replicas = server.replica_count();
@@ -92,9 +93,9 @@ pub(super) fn loss(server: &ServerFacts, readings: &Readings, facts: &Facts) -> 
     Some(Finding::unknown("replica_loss", question, reason, remedy))
 }
 
-/// Warns if replica migration could leave this shard with too few replicas. A cluster moves a
-/// replica to a shard whose own have all failed, and never moves it back. `readings` are those of
-/// the shard's primary, which may become a replica, or of a replica.
+/// Warns if replica migration could leave this shard with too few replicas. When all replicas of
+/// another shard have failed, a cluster moves one there, and never moves it back. `readings` may be
+/// those of a replica, or of the shard's primary, since that may become a replica.
 pub(super) fn migration(
     readings: &Readings,
     shard: &ServerFacts,

@@ -1,4 +1,4 @@
-//! Whether a server runs each script alone, as Redis does.
+//! The rule that checks whether a server runs scripts atomically, as Redis does.
 
 use crate::doctor::{
     Finding,

@@ -1,4 +1,4 @@
-//! Whether each sentinel leads clients to the primary.
+//! The rules that check whether each sentinel answers, and names the same primary as the others.
 
 use crate::doctor::{
     Finding,
@@ -22,8 +22,8 @@ pub(super) fn judge(sentinel: &SentinelFacts, facts: &Facts) -> Option<Finding> 
     }
 }
 
-/// Reports a sentinel that names no primary, or another one than the sentinels that this client
-/// follows.
+/// Reports a sentinel that names no primary, or names a different primary than the one that this
+/// client uses.
 fn disagreement(sentinel: &SentinelFacts, facts: &Facts) -> Option<Finding> {
     let followed = supporters(&facts.sentinels, &facts.servers.first()?.name);
     let named = sentinel.monitoring().map(|view| &view.primary);

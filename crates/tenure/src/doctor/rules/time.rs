@@ -1,4 +1,4 @@
-//! Clocks, and certificates that expire.
+//! The rules about clock offsets and expiring certificates.
 
 use std::time::Duration;
 
@@ -8,8 +8,8 @@ use crate::doctor::{
     text::counted,
 };
 
-/// Warns if a server's clock differs from this host's. An offset does no harm by itself, but shows
-/// a clock that somebody will step.
+/// Warns if a server's clock differs from this host's. An offset does no harm by itself, but
+/// somebody is likely to correct it with a sudden step, which does.
 pub(super) fn clock_offset(readings: &Readings) -> Option<Finding> {
     let offset = match &readings.clock {
         Ok(offset) => offset,

@@ -1,4 +1,4 @@
-//! Whether a server of a quorum may have forgotten locks, found out by plain commands.
+//! Checks whether a server of a quorum may have forgotten locks, using read commands and no script.
 
 use tenure_core::{
     Closure, Eligibility, MARKER_KEY, Marker, MarkerCheck, MarkerFound, MarkerMode, ReplicaHistory,
@@ -38,8 +38,9 @@ pub(super) async fn forgetfulness(
         received_bytes: info_field(info, "total_net_repl_input_bytes").and_then(|n| n.parse().ok()),
         receipt: bytes_of(receipt),
     };
-    // For a user without `INFO`, trust the id in the marker itself. A server that restarts empty
-    // has no marker, and the next request for a lock closes a marker that is out of date.
+    // If the user may not run `INFO`, trust the replication id that the marker itself records. A
+    // server that restarts empty has no marker at all. If the marker is out of date, the next
+    // request for a lock notices that and marks the server as closed.
     let recorded = bytes_of(marker).and_then(Marker::read);
     let replid = recorded.as_ref().map(|marker| marker.replid.as_str());
     let identity = ServerIdentity {

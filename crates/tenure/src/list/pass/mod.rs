@@ -1,7 +1,8 @@
 //! Lists locks: searches each server or table for their keys, and reads them in batches.
 //!
-//! A held lock has a fence key, a lock with waiters a queue, and a job a record. So the derived
-//! keys lead to all locks, and no index has to be written.
+//! tenure derives further keys from a lock's key: a held lock has a fence key, a lock with waiters
+//! has a queue, and a job has a record. Scanning for these keys finds all locks, so no index has to
+//! be written.
 
 mod marker;
 mod reader;
@@ -43,11 +44,11 @@ struct ListPass {
     messages: mpsc::Sender<ListMessage>,
     /// The locks that were sent. Keys of free locks are not kept, since there may be millions.
     listed: RefCell<HashSet<LockKey>>,
-    /// The keys that the request names, until they are read.
+    /// The keys from `request.only` that have not been read yet.
     unread: RefCell<BTreeSet<LockKey>>,
 }
 
-/// Sends all locks and then the end, unless the receiver is dropped before.
+/// Sends all locks and then `ListMessage::End`. Stops early if the receiver is dropped.
 pub(super) async fn list(
     access: NodeAccess,
     protocol: ProtocolKind,
@@ -92,8 +93,9 @@ impl ListPass {
         Some(errors)
     }
 
-    /// Opens the readers and groups them by shard, with one reader from each node in a group. A
-    /// cluster has several shards, and each node of a quorum has one.
+    /// Opens a `Reader` for each server or table, and groups together those that store the same
+    /// locks. A cluster gives one group for each shard, and a quorum gives one group of all its
+    /// servers.
     async fn open(&self) -> Vec<VotingReaders> {
         let nodes = &self.access.nodes;
         let missing = Cell::new(self.protocol.quorum().needed());
@@ -208,9 +210,9 @@ impl ListPass {
         }
     }
 
-    /// Pauses for as long as the last step took, up to `MAX_PAUSE`, to leave the server or store to
-    /// others. For a table in memory it only yields, since a caller with a paused clock would not
-    /// wait for a timer.
+    /// Pauses for as long as the last step took, up to `MAX_PAUSE`, so that the server or store has
+    /// time for other clients. For a table in memory it only yields, since a caller whose clock is
+    /// paused would not wait for a timer.
     async fn pause(&self, began: Timestamp) {
         if self.access.nodes.iter().any(|it| it.node.is_server() || it.node.is_store()) {
             let now = clock::now();
@@ -229,12 +231,12 @@ impl ListPass {
 /// The most locks that are read in one round trip, or in one transaction of a store.
 const BATCH: usize = 128;
 
-/// The longest pause between two steps. A step that takes longer has spent the rest in the network,
-/// or waiting for the caller.
+/// The longest pause between two steps of a listing. If a step takes longer than this, the extra
+/// time went to the network or to waiting for the caller, and put no load on the server.
 const MAX_PAUSE: Duration = Duration::from_millis(1);
 
-/// How long the other servers of a quorum may take to connect once a majority has, so that one
-/// which hangs delays a listing little.
+/// How long a listing waits for the remaining servers of a quorum once a majority has connected. It
+/// limits the delay that a hung server causes.
 const MINORITY_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The most times that a lock is read while its state is not certain.

@@ -1,4 +1,4 @@
-//! One server or table during a listing.
+//! Scans and reads the locks of one server or table for a listing.
 
 use std::rc::Rc;
 
@@ -56,7 +56,7 @@ impl Reader {
         }
     }
 
-    /// Why a lock was left out, if one was.
+    /// The error that made this reader leave out a lock, if it left one out.
     pub(super) fn skipped(&self) -> Option<&NodeError> {
         match &self.keyspace {
             Keyspace::Server(server) => server.skipped.as_ref(),

@@ -81,9 +81,9 @@ impl ServerReader {
         marker::forgetfulness(&mut self.plain, max_ttl).await
     }
 
-    /// Sends the next round of commands for all locks that are being read, in one write, and
-    /// returns the server's clock after them. Sets the entry of a lock that is moving to another
-    /// shard to `None`.
+    /// Sends the next commands of every `Glance` (the read of one lock) in one write, and passes
+    /// the replies back to them. Returns the server's time after those commands. If a lock is
+    /// moving to another shard, its entry is set to `None`.
     async fn round(
         &mut self,
         glances: &mut [Option<Glance>],

@@ -15,8 +15,8 @@ fn microseconds(answer: &Answer) -> Option<u64> {
     let Answer::Array(fields) = answer else { return None };
     let [Answer::Bytes(seconds), Answer::Bytes(micros)] = fields.as_slice() else { return None };
     let number = |digits| std::str::from_utf8(digits).ok()?.parse::<u64>().ok();
-    // Reject the reply of Envoy, which answers by itself, and with all microseconds since 1970
-    // instead of the fraction.
+    // Reject a fraction of a second that is out of range. The Envoy proxy answers `TIME` itself,
+    // and puts all microseconds since 1970 in this field.
     let fraction = number(micros).filter(|micros| *micros < 1_000_000)?;
     number(seconds)?.checked_mul(1_000_000)?.checked_add(fraction)
 }

@@ -1,4 +1,5 @@
-//! The readers that know the same locks: one shard, or all servers of a quorum.
+//! Combines the `Reader`s of servers that store the same locks: one shard, or all servers of a
+//! quorum.
 
 use tenure_core::{Inspection, JobRecord, LockKey, Sighting, Source, wire};
 
@@ -10,7 +11,7 @@ use crate::{
     runtime::task,
 };
 
-/// What the readers together know about a lock.
+/// The state of one lock, merged from the answers of all servers that store it.
 #[expect(clippy::large_enum_variant, reason = "nearly every look is certain")]
 pub(super) enum Look {
     Certain(Sighting),
@@ -44,14 +45,16 @@ impl VotingReaders {
         self.readers.len() >= self.protocol.quorum().needed()
     }
 
-    /// Why locks may be missing. A minority that has failed, or may have forgotten locks, matters
-    /// only if the state of a lock was not certain without it.
+    /// Returns the reasons why locks may be missing from the listing. Servers that have failed, or
+    /// may have forgotten locks, are left out if they are a minority and the state of every lock
+    /// was certain (`is_certain`).
     pub(super) fn errors(&self, is_certain: bool) -> Vec<NodeError> {
         let forgetful = || self.readers.iter().filter_map(|reader| reader.forgetfulness.as_ref());
         let quorum = self.protocol.quorum();
         let unreliable = quorum.nodes().saturating_sub(self.readers.len()) + forgetful().count();
         let mut errors = Vec::new();
-        // A majority of unreliable servers may have granted a lock of which no other has a trace.
+        // If the unreliable servers form a majority, they may have granted a lock that no other
+        // server knows. So report them even if every lock that was found is certain.
         if !is_certain || !self.are_enough() || unreliable >= quorum.needed() {
             errors.extend(self.errors.iter().chain(forgetful()).cloned());
         }
@@ -82,7 +85,7 @@ impl VotingReaders {
         self.drop_failed(pages).concat()
     }
 
-    /// The state of each lock on a majority.
+    /// Reads these locks from every server, and merges the answers into one state for each lock.
     pub(super) async fn look_at(&mut self, keys: &[LockKey], request: &ListRequest) -> Vec<Look> {
         let is_quorum = self.protocol != ProtocolKind::Primary;
         let looks = self.readers.iter_mut().map(async |reader| {
@@ -103,7 +106,8 @@ impl VotingReaders {
         keys.iter().map(next).collect()
     }
 
-    /// Finds out which servers may have forgotten locks, since a search finds no trace of those.
+    /// Checks which servers of a quorum may have forgotten locks, since a scan cannot find a
+    /// forgotten lock. Calling `look_at` without keys reads only the markers.
     pub(super) async fn check_markers(&mut self, request: &ListRequest) {
         if self.protocol != ProtocolKind::Primary {
             self.look_at(&[], request).await;
@@ -128,7 +132,8 @@ impl VotingReaders {
 }
 
 fn merged(protocol: ProtocolKind, seen: &[(&Reader, Sighting)]) -> Look {
-    // As for `Lock::inspect`, "free" does not count from a server that may have forgotten a holder.
+    // Ignore the answer "free" from a server that may have forgotten a holder, as `Lock::inspect`
+    // does.
     let reliable = seen.iter().filter(|(reader, sighting)| {
         reader.forgetfulness.is_none() || sighting.inspection.held.is_some()
     });

@@ -28,8 +28,9 @@ impl Lock {
     ) -> Result<Once, AcquireError> {
         let mut read = first;
         loop {
-            // An attempt that has waited until the end is followed by one that does not wait. The
-            // job may have ended although the lock is still held, as during a minimum hold.
+            // If an attempt waits in vain until the deadline, make one more that does not wait. It
+            // reads the record again: the job may have ended although the lock is still held, as
+            // during a minimum hold.
             let is_last = budget.is_over();
             match self.attempt(&mut call, &read, budget.left()).await {
                 Ok(Once::Running(_)) if !is_last => {}
@@ -74,7 +75,8 @@ impl Lock {
     ) -> Result<Once, AcquireError> {
         let time = ServerTime::of(first);
         let settled = match call.turn(first)? {
-            // For a run without a result, only the lock shows whether its client is alive.
+            // A run that started but has no result may be dead or still running. Only the lock
+            // shows which, so go on and try to acquire it.
             Break(Once::Failed(run)) if run.state == JobState::Started => None,
             turn => turn.break_value(),
         };
@@ -134,7 +136,9 @@ impl Lock {
             Ok(Recorded::Other(holder)) => Ok(Break(Once::Running(Some(holder)))),
             Err(error) => Err(self.not_begun(FailedStep::RecordStart, error)),
         };
-        // Some servers may have recorded the start, which must not use up the job's attempt.
+        // The start was not confirmed, so the job will not run here. Some servers may have recorded
+        // it anyway, so overwrite it with a withdrawal, which does not use up one of the job's
+        // attempts.
         let withdrawal = withdrawn(&record, due.overridden.as_ref());
         _ = self.write_record(guard, call.name, &withdrawal, keep).await;
         call.withdraw(withdrawal);

@@ -51,8 +51,8 @@ pub(super) struct Call<'a> {
     /// When the call began, by the servers' clocks. The call stays in the period of that moment, so
     /// that a caller that waits does not take the next period.
     pub(super) began_us: u64,
-    /// The record with which this call tried to withdraw its own start, after it could not confirm
-    /// that start.
+    /// Set if this call could not confirm the record of its start: the record that it then tried to
+    /// write instead, which says that the job did not begin.
     withdrawal: Option<JobRecord>,
 }
 
@@ -63,8 +63,8 @@ pub(super) struct Due {
     attempt: u32,
     /// The result that a forced run replaces.
     pub(super) overridden: Option<JobRecord>,
-    /// The schedule of the last run, as text, if this run replaces it although `Period::was` did
-    /// not name it.
+    /// The last run's schedule as text, for a warning. Set if this run replaces that schedule
+    /// without having named it in `Period::was`.
     pub(super) previous_calendar: Option<String>,
     /// The schedule of the last run, if this run follows it instead of the call's own.
     pub(super) kept: Option<KeptSchedule>,
@@ -108,11 +108,13 @@ impl<'a> Call<'a> {
         Ok(self.turn_in(self.number_by(self.period, last), last, read.wall_us))
     }
 
-    /// The number of this call's period. `periods` has the schedule of the last run, if any.
+    /// Returns the number of this call's period under `periods`. If there is a `last` run,
+    /// `periods` must have the same schedule as that run.
     fn number_by(&self, periods: &Period, last: Option<&JobRecord>) -> u64 {
         let number = periods.number_at(self.began_us);
-        // If this scheduled time lies within the period of the last run, use that period: hosts
-        // whose time zone rules differ in age may put the same day's run at different times.
+        // If this scheduled time lies within the period of the last run, use that period. Hosts
+        // with different versions of the time zone database may compute different times for the
+        // same day's run.
         let scheduled_us = periods.scheduled_us(number).unwrap_or(u64::MAX);
         match last {
             Some(last) if last.calendar.as_ref().is_some_and(|it| it.lasts_at(scheduled_us)) => {
@@ -148,7 +150,7 @@ impl<'a> Call<'a> {
         }
     }
 
-    /// Like `turn`, when the last run followed another schedule than this call does.
+    /// Like `turn`, for the case that the last run used a different schedule from this call's.
     fn turn_after_other(
         &self,
         last: &JobRecord,
@@ -170,8 +172,8 @@ impl<'a> Call<'a> {
                 ends_in: Duration::from_micros(theirs.ends_us.saturating_sub(wall_us)),
             });
         }
-        // A run that is forced from another time zone, as from a laptop, keeps the recorded
-        // schedule. Otherwise it would lock out the hosts that schedule the job.
+        // If a run is forced from another time zone, as from a laptop, keep the recorded schedule.
+        // Replacing it would make the job's regular hosts fail with `OtherCalendar`.
         if is_forced && other == OtherSchedule::InOtherZone {
             let periods = self.period.by_schedule_of(last);
             let number =
@@ -179,8 +181,9 @@ impl<'a> Call<'a> {
             let turn = self.turn_in(number, Some(last), wall_us);
             return Ok(turn.map_continue(|due| self.keeping(due, last, theirs)));
         }
-        // Stay in the period of the last run: both schedules may have this scheduled time, and the
-        // last run stands for all times up to its own.
+        // This call's scheduled time is not later than the last run's, and a run covers all times
+        // up to its own, even those of another schedule. So treat the call as part of the last
+        // run's period.
         if !is_forced && number <= last.period {
             let turn = self.turn_in(last.period, Some(last), wall_us);
             return Ok(turn.map_continue(|due| self.keeping(due, last, theirs)));
@@ -268,9 +271,9 @@ fn result_of(record: &JobRecord) -> Option<JobRecord> {
     (record.state != JobState::Started).then(|| record.clone())
 }
 
-/// Returns the record that replaces the start of a run that did not begin after all, and so does
-/// not count as an attempt. A forced run puts the earlier result back, under its own fencing token,
-/// which is newer.
+/// Returns the record that replaces `start` if the job did not begin after all, so that no attempt
+/// is used up. For a forced run, this is the earlier result (`overridden`) with the forced run's
+/// fencing token, which makes it the newer record.
 pub(super) fn withdrawn(start: &JobRecord, overridden: Option<&JobRecord>) -> JobRecord {
     let mut record = overridden.unwrap_or(start).clone();
     record.number = start.number;

@@ -75,9 +75,9 @@ impl Lock {
     /// run the job, and no other client runs it until the next period.
     ///
     /// This method never waits; [`Lock::once_within`] does. The fencing token of the run is that of
-    /// the lock. The servers remember the period. If a single server loses its data, the job may
-    /// run again. Of several servers, one that has lost data in this period cannot show that the
-    /// job has not run; if too few others answer, the call fails.
+    /// the lock. The servers remember in which period the job ran. If a single server loses its
+    /// data, the job may run again. In a quorum, a server that has lost data in this period cannot
+    /// show that the job has not run, so the call fails if too few of the others answer.
     ///
     /// # Errors
     ///

@@ -23,8 +23,8 @@ impl Lock {
     /// instance of a service, and one of them runs the job each time.
     ///
     /// The servers' clocks say when the time has come. If the servers or the lock are unavailable
-    /// then, the job begins late, until the following scheduled time. While another instance runs
-    /// the job, this one stands by, and takes over if the period permits a retry.
+    /// then, the job may begin late, up to the following scheduled time. While another instance
+    /// runs the job, this call waits, and takes over after a failure if the period permits a retry.
     ///
     /// A scheduled time that had passed before the call is left out, unless its run has failed and
     /// has a retry left. To catch up on it when the service starts, call [`Lock::once`] first.
@@ -101,8 +101,9 @@ impl Lock {
     }
 }
 
-/// Whether a run in this period has begun and may be tried again. A withdrawn run is left to the
-/// instances that stand by, since the one that withdrew it would get it again at once.
+/// Whether a run in this period has begun and may be tried again. Returns false after a withdrawn
+/// first attempt (`attempt` is 0). Otherwise the instance that withdrew would get the job again at
+/// once, instead of leaving it to those that are waiting.
 fn has_retry_left(call: &Call<'_>, read: &RecordRead, interval: Interval) -> bool {
     let has_begun =
         read.record.as_ref().is_some_and(|last| last.period == interval.number && last.attempt > 0);

@@ -26,8 +26,8 @@ pub struct PastRun {
     /// The earlier name of [`fencing_token`](Self::fencing_token).
     #[deprecated(note = "use `fencing_token`")]
     pub number: FencingToken,
-    /// The number of the attempt in its period, from 1. Less by one if the job could not begin
-    /// ([`PeriodRun::withdraw`]).
+    /// The number of the attempt in its period, from 1. A run that could not begin
+    /// ([`PeriodRun::withdraw`]) is not counted, so this may be 0.
     pub attempt: u32,
     /// The state of the run.
     pub state: JobState,
@@ -42,9 +42,9 @@ pub struct PastRun {
     /// How much of its period was left for the call that found this run. `None` for a named period,
     /// and for [`Lock::last_run`].
     pub period_ends_in: Option<Duration>,
-    /// The scheduled time of the call that found this run, if the call was far from it. Report it:
-    /// the caller's scheduler probably has another expression or time zone, so runs are lost.
-    /// `None` without a schedule, and for [`Lock::last_run`].
+    /// Set if the call that found this run came far from its scheduled time, and holds that time.
+    /// Report it: the caller's scheduler probably has another expression or time zone, so runs are
+    /// lost. `None` without a schedule, and for [`Lock::last_run`].
     pub off_schedule: Option<SystemTime>,
     /// The length of its [`Period::every`](crate::job::Period::every), estimated to about 1% from
     /// the period's number and the run's start. `None` for other kinds of periods, and for a length
@@ -86,6 +86,7 @@ impl PastRun {
     }
 }
 
-/// The shortest `period_length` that is reported. A schedule numbers its periods in seconds, so
-/// their length would seem to be about one second.
+/// The shortest `period_length` that is reported. The length is estimated as start time divided by
+/// period number. A cron schedule numbers its periods in seconds since 1970, so it would give a
+/// false length of about one second.
 const MIN_LENGTH: Duration = Duration::from_millis(1_500);

@@ -89,7 +89,9 @@ impl Lock {
         guard.release().await.ok()
     }
 
-    /// Writes a record that some servers lack to all of them, so that it survives their next loss.
+    /// If `read` shows that some servers lack the job's record, writes it to all servers again, so
+    /// that it survives when another server loses its data. Does nothing if the read is in doubt
+    /// (`read.doubt`).
     pub(super) async fn write_again(
         &self,
         guard: &LockGuard,
@@ -104,7 +106,8 @@ impl Lock {
         let last = self.read_record(&last_name, None).await?.record;
         let keep = call.period.keep_again(record, read.wall_us);
         self.write_record(guard, call.name, record, keep).await?;
-        // Each write also replaces the record of the last run, which may be of another period.
+        // Every write also replaces the job's "last run" record. If that held a newer run, from
+        // another period, put it back.
         if let Some(last) = last.filter(|last| last.is_newer_than(record)) {
             self.write_record(guard, &last_name, &last, keep).await?;
         }

@@ -101,17 +101,17 @@ impl PeriodRun {
         from_unix_us(self.called_us)
     }
 
-    /// The schedule of the last run, for people, if this run replaces it and `Period::was` did not
-    /// name it. Report it: unless somebody has changed the schedule, the clients of this job
-    /// disagree.
+    /// The last run's schedule as readable text, if this run replaces that schedule without having
+    /// named it in `Period::was`. Report it: unless somebody has changed the schedule, the clients
+    /// of this job disagree.
     #[must_use]
     pub fn previous_calendar(&self) -> Option<&str> {
         self.due.previous_calendar.as_deref()
     }
 
-    /// The schedule of the job, for people, if this run follows it although its call has another
-    /// one. That is so for a run that is [forced](Period::force) from another time zone, and for
-    /// the retry of a run by another schedule.
+    /// The job's recorded schedule as readable text, if this run uses it instead of the call's own.
+    /// That happens if the run is [forced](Period::force) from another time zone, or retries a run
+    /// that was made under another schedule.
     #[must_use]
     pub fn kept_calendar(&self) -> Option<&str> {
         self.due.kept.as_ref().map(|kept| kept.shown.as_str())
@@ -159,7 +159,7 @@ impl PeriodRun {
     ///
     /// See [`PeriodRun::succeed`].
     pub async fn withdraw(mut self) -> Result<(), ReleaseError> {
-        // A minimum hold is for work that has begun.
+        // Clear the minimum hold, so that the release frees the lock at once: the work never began.
         self.guard.cell().set_min_hold(None);
         self.record = withdrawn(&self.record, self.due.overridden.as_ref());
         let recorded = self.record(self.record.state).await;
@@ -178,8 +178,9 @@ impl PeriodRun {
         let released = self.guard.release().await;
         Self::judge(&key, recorded)?;
         match released {
-            // The servers write a record only for the holder of the lock. So the lease was lost
-            // after the result was recorded, or only by this client's reckoning.
+            // The result was recorded, which the servers allow only to the lock's holder. So the
+            // lease was lost afterwards, or only by this client's reckoning, and the loss is
+            // harmless.
             Err(ReleaseError::NotHeld(_)) => Ok(()),
             released => released,
         }

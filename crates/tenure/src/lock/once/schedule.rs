@@ -42,8 +42,9 @@ pub struct Schedule {
 }
 
 impl Schedule {
-    /// The schedule in the record of the last scheduled run, unless the job has run without one
-    /// since. `last_run` is the fencing token of its last run of any kind.
+    /// Builds the schedule from `scheduled`, the record of the last run that had a cron schedule.
+    /// Returns `None` if the job has since run without one. `last_run` is the fencing token of the
+    /// job's last run of any kind.
     pub(crate) fn of_record(
         scheduled: Option<&JobRecord>,
         last_run: FencingToken,
@@ -58,11 +59,13 @@ impl Schedule {
     fn new(calendar: Calendar, last: &JobRecord, recorded: &RecordedCalendar, now_us: u64) -> Self {
         let now = from_unix_us(now_us);
         let of_last_run = SystemTime::UNIX_EPOCH.checked_add(Duration::from_secs(last.period));
-        // A withdrawn run has not begun.
+        // Whether no run has begun for a scheduled time: either the last run does not cover that
+        // time, or it was for that time and was withdrawn (`attempt` is 0).
         let is_open = |time: &SystemTime| {
             !recorded.lasts_at(unix_us(*time)) || (last.attempt == 0 && Some(*time) == of_last_run)
         };
-        // The last run may have begun early, or before the clock was set back.
+        // The last run may already cover the next scheduled time, if it began early or the clock
+        // was set back since. In that case take the first time after the last run's.
         let next = calendar.next(now).filter(is_open).or_else(|| calendar.next(of_last_run?));
         let next_in = next.and_then(|next| next.duration_since(now).ok());
         let missed = latest_overdue(&calendar, now).filter(is_open);
@@ -84,8 +87,8 @@ fn latest_overdue(calendar: &Calendar, now: SystemTime) -> Option<SystemTime> {
 impl Lock {
     /// Returns the next scheduled time of the job, and whether the last one was missed.
     ///
-    /// The servers know the schedule from the last run. So this is `None` unless that run used
-    /// [`Period::cron`](crate::Period::cron), and for as long as [`Lock::last_run`] is.
+    /// The servers know the schedule only from the last run. So this returns `None` if that run did
+    /// not use [`Period::cron`](crate::Period::cron), or if [`Lock::last_run`] returns `None`.
     ///
     /// # Errors
     ///
@@ -109,8 +112,9 @@ impl Lock {
     /// # }
     /// ```
     pub async fn schedule(&self) -> Result<Option<Schedule>, InspectError> {
-        // Read in this order, so that a scheduled run that begins between the reads is not mistaken
-        // for a run without a schedule.
+        // Read the last run before the cron record. In the other order, a scheduled run that begins
+        // between the reads would be newer than the cron record, and would seem to have no
+        // schedule.
         let Some(of_any_kind) = self.last_run().await? else { return Ok(None) };
         let read = self.read_record(&RecordName::cron(), None).await?;
         Schedule::of_record(read.record.as_ref(), of_any_kind.fencing_token, read.wall_us)
@@ -118,8 +122,8 @@ impl Lock {
     }
 }
 
-/// How late a run may begin before it counts as missed. Hosts are late, or pause at random, and the
-/// rarer a job is, the longer they may.
+/// How late a run may begin before it counts as missed. Hosts may start late or add a random delay,
+/// and a job with a longer interval is allowed more of that.
 fn grace(interval: Duration) -> Duration {
     (interval / 48).clamp(MIN_GRACE, MAX_GRACE).min(interval / 2)
 }

@@ -1,4 +1,4 @@
-//! Re-entry: an owner acquires again what it holds.
+//! Re-entrant locking: an `Owner` can acquire a lock that it already holds.
 
 mod set;
 
@@ -33,8 +33,9 @@ use crate::{
 /// in this process, per client and key, and sends nothing. Inner guards have the lease, the fencing
 /// token and the settings of the first. Tasks that share an owner do not exclude each other.
 ///
-/// An exclusive hold covers every request. A reader or a permit covers a request for at most as
-/// many permits under at least the same limit, so a read inside a read never waits for a writer.
+/// An owner that holds the exclusive lock can re-enter it in any mode. An owner that holds a read
+/// lock or permits can re-enter only as a reader or for permits: it must ask for no more permits
+/// than it holds, with a limit that is no smaller. So a nested read never waits for a writer.
 ///
 /// ```
 /// # smol::block_on(async {
@@ -276,7 +277,7 @@ impl Owner {
         ReentrantGuard { owner: self.clone(), id: Some(id), lease: hold.guard.lease() }
     }
 
-    /// Counts one guard less. Returns the lock's own guard if that was the last.
+    /// Decrements the hold's depth. At zero, removes the hold and returns its `LockGuard`.
     fn leave(&self, id: &HoldId) -> Option<LockGuard> {
         let mut holds = self.holds();
         let hold = holds.get_mut(id)?;
@@ -307,8 +308,9 @@ impl fmt::Debug for Owner {
     }
 }
 
-/// One entry of an [`Owner`] into a lock; see there for an example. The guards may end in any
-/// order, and the last one releases the lock: in the background, if it is dropped.
+/// The guard for one acquisition by an [`Owner`]; see there for an example. An owner's guards of
+/// one lock may end in any order, and the last one releases the lock. If that guard is dropped, the
+/// release runs in the background.
 ///
 /// It has the methods of a [`LockGuard`], which act on the lease that all guards of the hold share.
 /// Only `detach` is missing, since it would end that lease for the others.
@@ -362,7 +364,8 @@ impl ReentrantGuard {
     /// As [`LockGuard::release`].
     #[doc(alias = "unlock")]
     pub async fn release(mut self) -> Result<(), ReleaseError> {
-        // Checked first: once this guard has left, another task may release the lease.
+        // Check the lease before leaving. Afterwards another task may release it, which would look
+        // like a loss.
         let held = self.lease.ensure_held();
         match self.leave() {
             Some(last) => last.release().await,

@@ -1,4 +1,4 @@
-//! An owner acquires a set, of which it may hold a part already.
+//! Re-entrant acquisition of a set of locks, some of which the owner may hold already.
 
 use std::{fmt, future::poll_fn, task::Poll, time::Duration};
 
@@ -21,7 +21,7 @@ use crate::{
     },
 };
 
-/// Sets.
+/// Sets of locks.
 impl Owner {
     /// Enters the locks of the set that this owner holds, and acquires the others as
     /// [`LockSet::acquire`] does: all or none. Each lock can then be entered alone, too.
@@ -115,7 +115,8 @@ impl Owner {
                 members.sort_by_key(|member| member.positions.first().copied());
                 return Ok(Ok(ReentrantSetGuard { members }));
             }
-            // A set must not keep a later key while it waits for an earlier one.
+            // Drop this call's guards before waiting for the missing locks. A set that keeps a
+            // later key while it waits for an earlier one could deadlock with another set.
             drop(members);
             acquired.clear();
 
@@ -147,7 +148,7 @@ impl Owner {
     }
 }
 
-/// One entry of an [`Owner`] into each lock of a set, with the methods of a
+/// The guard for an [`Owner`]'s acquisition of a set, with the methods of a
 /// [`LockSetGuard`](crate::LockSetGuard). When it ends, it releases the locks for which the owner
 /// has no other guard.
 ///

@@ -7,7 +7,8 @@ use tenure_core::RecordedCalendar;
 use super::{Interval, Period, Which, from_unix_us, unix_us};
 use crate::Calendar;
 
-/// A schedule, how early a call may be, and the schedules that it takes over from.
+/// A cron schedule. A call may come up to `tolerance` before a scheduled time. `former` lists the
+/// job's earlier schedules, which this one may replace.
 #[derive(Clone, Debug)]
 pub(super) struct Cron {
     calendar: Calendar,
@@ -41,8 +42,8 @@ impl Period {
 
     /// How long before a scheduled time a call already belongs to it; a minute by default.
     ///
-    /// At most half of the interval since the previous scheduled time counts. This has an effect
-    /// only on [`Period::cron`].
+    /// The tolerance is capped at half of the interval since the previous scheduled time. This has
+    /// an effect only on [`Period::cron`].
     #[must_use]
     pub const fn tolerance(mut self, early: Duration) -> Self {
         if let Which::Cron(cron) = &mut self.which {
@@ -54,9 +55,9 @@ impl Period {
     /// Takes over from this former schedule of the job. It may be given several times, and has an
     /// effect only on [`Period::cron`].
     ///
-    /// If the last run was by that schedule, the job is due at the first new time after that run's
-    /// scheduled time, even on the same day. From then on, clients that still have the former
-    /// schedule are refused while the period of a run by the new one lasts.
+    /// If the last run used the former schedule, the job is next due at the first time of the new
+    /// schedule after that run's scheduled time, even on the same day. Once a run has used the new
+    /// schedule, clients that still have the former one are refused until that run's period ends.
     ///
     /// ```
     /// use tenure::job::{Calendar, Period};
@@ -73,10 +74,11 @@ impl Period {
         self
     }
 
-    /// The scheduled time that a call at this moment belongs to, if the call is far from it: late
-    /// by five minutes and by the [tolerance](Period::tolerance), or on a day that only
-    /// [Kubernetes](Calendar::in_kubernetes) reads in the expression. `None` for other calls, and
-    /// for periods without a schedule.
+    /// Checks whether a call at the time `at` is far from the scheduled time that it belongs to,
+    /// and if so returns that scheduled time. A call is far if it is late by at least five minutes
+    /// and at least the [tolerance](Period::tolerance). It is also far on a day that matches the
+    /// expression only as [Kubernetes](Calendar::in_kubernetes) interprets it. Returns `None` for
+    /// other calls, and for periods without a schedule.
     ///
     /// If such a call is skipped, its scheduler probably has another expression or zone, and a run
     /// is lost. See [`PastRun::off_schedule`](crate::job::PastRun::off_schedule).
@@ -137,16 +139,18 @@ impl Cron {
 /// not.
 fn means(calendar: &Calendar, recorded: &RecordedCalendar) -> bool {
     let RecordedCalendar { expression, zone, .. } = recorded;
-    // Equal texts save the lookup of the zone.
+    // Compare the texts first, which avoids looking up the time zone if they are equal.
     (expression == calendar.expression() && zone == calendar.zone())
         || Calendar::new(expression, zone).is_ok_and(|theirs| theirs == *calendar)
 }
 
-/// How long a record outlasts the next period. Only the record shows that a job has stopped running.
+/// How long a cron job's record is kept after the end of the next period. It is long because a job
+/// that has stopped running can be noticed only while its record exists.
 pub(super) const KEEP_MISSED: Duration = Duration::from_secs(366 * 86_400);
 
 const DEFAULT_TOLERANCE: Duration = Duration::from_secs(60);
 
-/// How late a call must be to count as off schedule, unless its tolerance is larger. A container
-/// starts sooner than this, and time zones differ by a quarter of an hour at least.
+/// How late a call must be to count as off schedule, unless its tolerance is larger. It is longer
+/// than a container takes to start, and shorter than the 15 minutes by which time zones differ at
+/// least.
 const FAR: Duration = Duration::from_secs(5 * 60);

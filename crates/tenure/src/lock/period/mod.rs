@@ -110,9 +110,10 @@ impl Period {
     /// Makes the job due although it has succeeded in this period, has no retries left, or last ran
     /// by another schedule.
     ///
-    /// The run still needs the lock. It counts as another attempt, and its result replaces the
-    /// earlier one. Another expression in the job's time zone becomes its schedule. A call from
-    /// another zone runs the job by the schedule that it has, and leaves that as it is.
+    /// The run still needs the lock, and its result replaces the earlier one. Under the same
+    /// schedule, it counts as a further attempt. Another cron expression in the job's time zone
+    /// replaces the job's schedule, and attempts restart at 1. A call from another zone follows the
+    /// recorded schedule and does not change it.
     ///
     /// ```
     /// let again = tenure::job::Period::named("release 7").force();
@@ -123,7 +124,7 @@ impl Period {
         self
     }
 
-    /// Makes the call belong to the period of this long ago; zero by default.
+    /// Chooses the call's period as if the call had been made this much earlier; zero by default.
     ///
     /// A caller that pauses for a random time, so that not all hosts ask at once, passes that time
     /// here. Otherwise hosts that started together could find themselves in two periods. This has
@@ -209,7 +210,8 @@ impl Period {
         self.interval_at(self.scheduled_us(number)?)
     }
 
-    /// The periods of the latest scheduled time up to this moment, and of the next one.
+    /// Returns two periods: that of the latest scheduled time up to `wall_us`, and the one after
+    /// it.
     pub(super) fn intervals_around(&self, wall_us: u64) -> Option<(Interval, Interval)> {
         let interval = self.interval_at(wall_us)?;
         if wall_us < interval.scheduled_us {
@@ -277,8 +279,9 @@ impl Period {
         }
     }
 
-    /// How long a job that ran in period `number` is not due again, if that is longer than usual:
-    /// the clock was set back by more than a period since the run.
+    /// Detects a clock that was set back by more than a period since the run in period `number`. In
+    /// that case returns the time until that period ends and the job is due again, and otherwise
+    /// `None`.
     pub(super) fn due_again_in(&self, number: u64, wall_us: u64) -> Option<Duration> {
         let ran = self.interval_of(number)?;
         let is_ahead = ran.begins_us > self.interval_at(wall_us)?.ends_us;
@@ -290,8 +293,8 @@ impl Period {
         Some(Duration::from_micros(self.interval_at(wall_us)?.ends_us.saturating_sub(wall_us)))
     }
 
-    /// Returns an upper bound on how long before `wall_us` a run in the period of `began_us` can
-    /// have been recorded.
+    /// Returns the greatest age that a record can have at `wall_us`, if its run belongs to the
+    /// period that contains `began_us`.
     pub(super) fn open_for(&self, began_us: u64, wall_us: u64) -> Ttl {
         let span = if let Which::Named { keep, .. } = self.which {
             keep
@@ -350,8 +353,9 @@ pub(super) fn micros(span: Duration) -> u64 {
     u64::try_from(span.as_micros()).unwrap_or(u64::MAX)
 }
 
-/// How long a run is remembered at least. The record has one key for all periods of a length, so
-/// this costs no memory. A clock that is wrong for a while, and then corrected, repeats no run.
+/// The shortest time for which a run is remembered. It is long so that no run is repeated if a
+/// clock is wrong for a while and then corrected. This costs no memory, since all periods of one
+/// length share one record key.
 pub(super) const KEEP_RUN: Duration = Duration::from_secs(7 * 86_400);
 
 const MIN_PERIOD: Duration = Duration::from_secs(1);

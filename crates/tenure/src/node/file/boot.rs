@@ -37,7 +37,8 @@ impl Boot {
         NodeTime { ttl_ms, ..clock::node_time() }
     }
 
-    /// This process's own time since boot in milliseconds, if it is behind the host's.
+    /// This process's own time since boot in milliseconds, if a time namespace puts it behind the
+    /// host's. Otherwise `None`.
     pub(super) fn own_time_if_behind(&self) -> Option<u64> {
         (self.offset_ns < 0).then(|| clock::now().as_nanos() / 1_000_000)
     }

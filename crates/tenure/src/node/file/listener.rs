@@ -18,7 +18,7 @@ pub(super) async fn listen(
         next = match UnixDatagram::from_std(socket) {
             Ok(socket) => tokio::select! {
                 next = sockets.recv() => next,
-                // A socket that fails is closed, so that others stop sending to it.
+                // If the socket fails, stop reading from it, and wait for a new one.
                 _ = deliver(&waiters, &channel, &socket) => sockets.recv().await,
             },
             Err(_) => sockets.recv().await,
@@ -42,8 +42,8 @@ async fn deliver(waiters: &Waiters, channel: &Channel, socket: &UnixDatagram) ->
                 waiters.deliver(notification);
             }
             if count == MIN_ROOM {
-                // After this many messages in a row the socket may have been full, and further
-                // messages lost.
+                // After this many messages in a row, the socket may have been full and lost further
+                // messages. So wake all waiters, which then check their locks themselves.
                 waiters.wake_all();
             }
         }

@@ -1,8 +1,9 @@
 //! The embedded store: a node in a file, shared by the processes of one host.
 //!
-//! The store runs the core's model of a node, with its rows in SQLite. On a thread of its own, one
-//! transaction loads a row, changes it by `Row::apply`, and stores it. Only SQLite opens the file,
-//! because a process that closes a file gives up all its locks on it.
+//! The store runs the in-memory model of a server from `tenure_core`, but keeps the model's rows in
+//! SQLite. Each transaction loads a row, changes it by `Row::apply`, and stores it, on the store's
+//! own thread. Only SQLite opens the file, because a process that closes a file gives up all its
+//! locks on it.
 //!
 //! * *Time* (`boot.rs`). TTLs run on the host's time since boot, and each row names its boot. A
 //!   lease of an earlier boot gets the TTL that it had left at its last write, counted from the
@@ -10,15 +11,16 @@
 //!   refused.
 //! * *Damage* (`table/record.rs`, `table/chain.rs`). Each row has a CRC-32 and names the next key.
 //!   Deleted content is overwritten, so no old version of a row can reappear.
-//! * *Power loss* (`synced.rs`, `table/recovery.rs`). Only a second database is synced.
+//! * *Power loss* (`synced.rs`, `table/recovery.rs`). The store's file is not synced to disk. What
+//!   must survive is kept in a second database, which is synced.
 //! * *Access* (`place/mod.rs`). Only this user can open or replace the file.
 //! * *Waiting* (`sockets.rs`). A release notifies the next waiter after the commit.
-//! * *Load* (`store_lock.rs`). On a busy host a request may miss its time limit. A wait without a limit
-//!   goes on, and a release or an inspection is retried for 30 s, unless a stopped process holds
-//!   the file (`stall.rs`, `stopped.rs`). A lease that cannot be renewed ends as in an outage.
-//! * *Cleaning.* Each transaction that writes removes up to two expired rows, and converts up to
-//!   two of earlier boots, so even short-lived commands clean up. Dead waiters are removed when the
-//!   queue is listed or served.
+//! * *Load* (`store_lock.rs`). On a busy host a request may miss its time limit. A wait without a
+//!   limit goes on. A release or an inspection is retried for 30 s, unless a frozen process has the
+//!   file locked (`stall.rs`, `stopped.rs`). A lease that cannot be renewed ends as in an outage.
+//! * *Cleaning.* Each transaction that writes, except a release, removes up to two expired rows,
+//!   and converts up to two rows of earlier boots. So even short-lived commands clean up. Dead
+//!   waiters are removed when the queue is listed or served.
 //! * *Descriptors.* An open store uses five: three for the engine's runtime, its timer, and the
 //!   file. The socket of a client that has waited is the sixth. The directory is open during a
 //!   transaction, the journal during one that writes, and two more during a hand-over. A
@@ -100,7 +102,7 @@ impl FileNode {
         let store = Store::new(Arc::clone(&node.name), location, obstacle, listener);
         let worker = Worker { store, requests: inbox, pending: Arc::clone(&node.pending) };
         let thread = std::thread::Builder::new().name("tenure-store".into());
-        // Without a thread, all ops fail on the closed channel.
+        // If the thread cannot start, the channel to it is closed, so every op fails.
         node.has_thread = thread.spawn(|| worker.run()).is_ok();
         let waiters = Rc::clone(&node.waiters);
         task::spawn(listener::listen(waiters, node.channel.clone(), sockets));

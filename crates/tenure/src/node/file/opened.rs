@@ -43,7 +43,7 @@ pub(super) struct Opened {
 /// Why the store cannot be opened.
 #[derive(Debug)]
 pub(super) enum Unopened {
-    /// SQLite was used before this process was forked.
+    /// This process was forked from one that had already used SQLite.
     Forked,
     Place(Unfit),
     Boot(BootUnknown),
@@ -53,8 +53,9 @@ pub(super) enum Unopened {
 impl Opened {
     /// Creates the file if necessary, and opens it.
     pub(super) fn new(location: &Location) -> Result<Self, Unopened> {
-        // A forked child has a copy of SQLite's list of its parent's file locks. With that list,
-        // the child would wait for locks that nobody has, and keep others locked.
+        // Refuse a forked child of a process that has opened a store. The child has a copy of
+        // SQLite's list of its parent's file locks, so it would wait for locks that nobody has, and
+        // keep others locked.
         static USER: OnceLock<Process> = OnceLock::new();
         if !USER.get_or_init(Process::current).is_current() {
             return Err(Unopened::Forked);
@@ -83,8 +84,8 @@ impl Opened {
         &self.file
     }
 
-    /// Returns the identities of what a client locks during a transaction: the file, and the
-    /// directories whose locks let processes take turns.
+    /// Returns the device and inode of everything that a client locks during a transaction: the
+    /// store's file, and the directories that serialize access to it and to the synced database.
     pub(super) fn locked(&self) -> impl Iterator<Item = Identity> {
         self.store_locks.identity().into_iter().chain([self.identity]).chain(self.synced.identity())
     }
@@ -147,8 +148,8 @@ impl Opened {
         })
     }
 
-    /// Syncs a job's record that the op has written. If the op has read a record, substitutes the
-    /// synced copy where that is newer.
+    /// If the op wrote a job's record, copies it to the synced database. If the op read a record,
+    /// replaces it in `reply` by the synced copy if that is newer.
     fn sync_records(&self, op: &Op, reply: &mut Reply) -> Result<(), Fault> {
         match (op, reply) {
             (Op::Checked { op, .. }, Reply::Checked { reply, .. }) => {
@@ -187,7 +188,8 @@ impl Opened {
         if let Some(fencing_tokens) = synced.enter_boot(boot, recover)? {
             return Ok(fencing_tokens);
         }
-        // Check the file first, so that nothing is created beside a file that is no store.
+        // Nothing has been synced yet, so `reserve` may have to create the synced database. First
+        // check that the file is a store, so that this is not created beside some other file.
         let store_lock = store_locks.take()?;
         table::begin(connection, boot)?.commit()?;
         drop(store_lock);
@@ -208,7 +210,8 @@ impl Opened {
         let table = StoredTable {
             transaction: &transaction,
             boot: self.boot.id(),
-            // Read inside the transaction, so that no other op comes between the time and this op.
+            // Read the time inside the transaction, so that no other op can run between this
+            // reading and this op.
             at: self.boot.time(),
             present: &present,
             wrote: Cell::new(false),
@@ -242,15 +245,17 @@ enum Outcome {
 fn carry_out(op: &Op, table: &StoredTable<'_>) -> Result<(Reply, Vec<Notification>), Fault> {
     let at = table.at;
     Ok(match op {
-        // A store has no marker: if it loses its rows, it has also lost its identity.
+        // A store has no marker to check, so run the inner op and always report the store as
+        // eligible. A store that has lost its rows counts as a different store.
         Op::Checked { op, .. } => {
             let (reply, notifications) = carry_out(op, table)?;
             let eligibility = Eligibility::Eligible;
             (Reply::Checked { eligibility, reply: Box::new(reply) }, notifications)
         }
         Op::Renew(leases) => {
-            // Shares are renewed for one lock at a time. The waiters that this admits get their
-            // fencing tokens when they confirm.
+            // A renewal of shares concerns only one lock, so apply it to that row. It may admit
+            // waiters, but they get their fencing tokens only when they confirm, so `with_grant` is
+            // not needed.
             if op.is_of_share()
                 && let Some(key) = op.first_key()
             {
@@ -262,7 +267,8 @@ fn carry_out(op: &Op, table: &StoredTable<'_>) -> Result<(Reply, Vec<Notificatio
         }
         Op::Poll(polls) => {
             let mut answers = Vec::with_capacity(polls.len());
-            // Sorted by key, so that each queue is loaded once.
+            // The polls are sorted by key. Handle those of one key together, so that each queue is
+            // loaded once.
             for polls in polls.chunk_by(|one, other| one.key == other.key) {
                 let Some(Poll { key, .. }) = polls.first() else { continue };
                 answers.extend(table.with(key, |row| {
@@ -291,7 +297,8 @@ fn carry_out(op: &Op, table: &StoredTable<'_>) -> Result<(Reply, Vec<Notificatio
             row.forget_absent(&|channel| (table.present)(channel) || old_waiter::is_alive(channel));
             row.apply(at, table.present, op)
         })?,
-        // An exclusive lease keeps its fencing token, and a share gets a new one.
+        // A resumed exclusive lease keeps its fencing token, so it needs no `with_grant`. A resumed
+        // share gets a new one, in the next arm.
         Op::Resume { key, .. } if !op.is_of_share() => {
             table.with(key, |row| row.apply(at, table.present, op))?
         }

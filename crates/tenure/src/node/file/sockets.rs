@@ -1,7 +1,7 @@
 //! Sockets next to the store, on which clients are notified that it is their waiters' turn.
 //!
-//! A waiting client binds a socket in a directory of the store. The kernel closes it when the
-//! process ends, in whatever way, and keeps it open while the process is only stopped. So
+//! A waiting client binds a socket in a directory next to the store. The kernel closes the socket
+//! when the process ends, in whatever way, and keeps it open while the process is only frozen. So
 //! connecting to it shows whether the client is alive, even from another container that mounts the
 //! directory.
 //!
@@ -112,8 +112,8 @@ pub(super) struct Probe<'a> {
 }
 
 impl Probe<'_> {
-    /// Whether the client of this channel is alive. A stopped client counts as alive, and delays
-    /// the others by one grant.
+    /// Whether the client of this channel is alive. A frozen process counts as alive, so it delays
+    /// the other waiters until the grant that is handed to it expires.
     pub(super) fn is_there(&self, channel: &Channel) -> bool {
         let (Some(name), Some(open)) = (name_of(channel), self.open()) else { return false };
         if open.is_dead(name) {
@@ -123,8 +123,9 @@ impl Probe<'_> {
         true
     }
 
-    /// Sends a message. If the receiver's socket is full, the message is lost, so the receiver
-    /// wakes all its waiters whenever it has read enough messages in a row to have filled it.
+    /// Sends a message, which is lost if the receiver's socket is full. To make up for that, a
+    /// receiver wakes all its waiters after it has read enough messages in a row to have filled its
+    /// socket.
     pub(super) fn send(&self, notification: &Notification) {
         if let (Some(name), Some(open)) = (name_of(notification.to()), self.open()) {
             _ = open.socket.send_to(notification.text().as_bytes(), open.path(name));
@@ -161,7 +162,8 @@ impl Bound {
 
     fn is_dead(&self, name: impl AsRef<Path>) -> bool {
         use io::ErrorKind as Kind;
-        // Other errors are this process's own, such as a lack of descriptors.
+        // Only a refused connection or a missing file shows that the client is dead. Other errors
+        // come from this process, such as a lack of descriptors.
         let connected = self.socket.connect(self.path(name)).map_err(|error| error.kind());
         matches!(connected, Err(Kind::ConnectionRefused | Kind::NotFound))
     }

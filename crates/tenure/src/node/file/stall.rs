@@ -1,8 +1,10 @@
-//! Decides when a busy store is worth a search for a stopped process.
+//! Decides when to search for a frozen process (one stopped by a signal) that keeps the store
+//! locked.
 //!
 //! The search reads `/proc/locks`, and Linux suspends all file locking on the host during each
 //! read. Hundreds of waiters that search again and again would delay their own store, and every
-//! other program, by seconds. So a client searches only while nobody writes, and ever more rarely.
+//! other program, by seconds. So a client searches only while nobody writes to the store, and at
+//! growing intervals.
 
 use std::time::{Duration, SystemTime};
 
@@ -18,8 +20,9 @@ pub(super) struct Stall {
 }
 
 impl Stall {
-    /// Records that the database is busy. Returns whether to search for a stopped process now. The
-    /// first search comes early enough for the error of an op with this time `limit`.
+    /// Records that the database is busy, and returns whether to search for a frozen process now.
+    /// `limit` is the op's time limit: the first search comes early enough for the op's error to
+    /// name that process.
     pub(super) fn calls_for_search(
         &mut self,
         now: Timestamp,
@@ -47,12 +50,12 @@ impl Stall {
 /// preempt it for far longer.
 const MAX_FIRST_SEARCH: Duration = Duration::from_millis(300);
 
-/// The shortest stall before the first search. It is needed because an op that has waited behind
-/// others may have no time left.
+/// The shortest stall before the first search. The delay is normally a quarter of the op's
+/// remaining time, but an op that has waited behind others may have none left.
 const MIN_FIRST_SEARCH: Duration = Duration::from_millis(50);
 
-/// The factor by which a stall must grow between two searches. Two searches fit into the usual time
-/// limit, since `/proc/locks` may be incomplete while it changes.
+/// The factor by which a stall must grow between two searches. It is small enough for two searches
+/// within the usual time limit, since one search may miss a lock while `/proc/locks` changes.
 const GROWTH: u32 = 3;
 
 #[cfg(test)]

@@ -1,4 +1,5 @@
-//! Finds processes that were stopped while they held the store's file lock.
+//! Finds processes that a signal, such as SIGSTOP, has frozen while they held the store's file
+//! lock.
 
 use std::{
     error::Error,
@@ -12,14 +13,14 @@ use tenure_core::Shown;
 
 use super::place::Identity;
 
-/// The stopped process that blocked the last op. The engine adds it to the error if the op times
-/// out before the store's thread answers.
+/// The frozen process, if any, that blocked the last op. The engine adds it to the error if the op
+/// times out before the store's thread answers.
 #[derive(Debug, Default)]
 pub(super) struct Obstacle(Mutex<Option<StoppedHolder>>);
 
 impl Obstacle {
-    /// Searches for a stopped process with a lock on one of these files, unless the one that was
-    /// found before is still stopped.
+    /// Searches for a frozen process that has locked one of these files. Skips the search if the
+    /// process found earlier is still frozen.
     pub(super) fn search(&self, files: impl Iterator<Item = Identity>) {
         if self.get().is_some_and(|known| stopped_name(known.pid).is_some()) {
             return;
@@ -40,7 +41,7 @@ impl Obstacle {
     }
 }
 
-/// A stopped process that keeps the store locked.
+/// A frozen process that keeps the store locked.
 ///
 /// SIGSTOP and Ctrl-Z can stop a process inside its transaction, which takes some 50 µs. Then
 /// nobody can use the store until the process continues or ends. Only the user can decide which,
@@ -53,11 +54,11 @@ pub(super) struct StoppedHolder {
 }
 
 impl StoppedHolder {
-    /// Finds the stopped process that holds a lock on one of these files or directories.
+    /// Finds the frozen process that holds a lock on one of these files or directories.
     ///
-    /// On some file systems, `/proc/locks` and `stat` report different device numbers. So the
-    /// device is compared through the open files of the process. If these cannot be read, as for
-    /// other users' processes, no process is found.
+    /// Only the inode is matched in `/proc/locks`, since on some file systems it shows other device
+    /// numbers than `stat` does. The device is then checked through the files that the process has
+    /// open. If those cannot be read, as for another user's process, no process is found.
     fn find(mut files: impl Iterator<Item = Identity>) -> Option<Self> {
         let locks = file_locks().ok()?;
         files.find_map(|file| {
@@ -83,8 +84,9 @@ impl fmt::Display for StoppedHolder {
 
 impl Error for StoppedHolder {}
 
-/// Reads `/proc/locks` with few calls, since each suspends all file locking, and lines can be
-/// skipped between two. Without a capacity, reading would begin with a few bytes at a time.
+/// Reads `/proc/locks` in few system calls: each one suspends all file locking, and lines can be
+/// skipped between two calls. The buffer is allocated up front, since reading would otherwise begin
+/// with a few bytes at a time.
 fn file_locks() -> io::Result<String> {
     let mut locks = String::with_capacity(16 * 1_024);
     fs::File::open("/proc/locks")?.read_to_string(&mut locks)?;
@@ -100,7 +102,7 @@ fn holder(lock: &str, inode: u64) -> Option<u32> {
     is_this.then_some(pid)
 }
 
-/// The name of a process, if it is stopped.
+/// The name of a process, if it is stopped by a signal (state `T`).
 fn stopped_name(pid: u32) -> Option<String> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
     // "PID (name) STATE …", where the name may contain anything.

@@ -52,8 +52,8 @@ impl Store {
         Self { name, location, opened: None, stall: Stall::default(), obstacle, listener }
     }
 
-    /// Carries out one op in a transaction. While others are busy, it retries until the deadline,
-    /// or longer for some ops unless a stopped process holds the file.
+    /// Carries out one op in a transaction. While the store is busy, it retries until `deadline`.
+    /// Some ops get the extra time of `busy_timeout`, unless a frozen process has the file locked.
     pub(super) fn apply(&mut self, mut op: Op, deadline: Timestamp) -> Result<Reply, NodeError> {
         let last = deadline + busy_timeout(&op);
         let mut pauses = pauses(&op);
@@ -61,9 +61,9 @@ impl Store {
         let mut kept = None;
         loop {
             let opened = opened(&mut self.opened, &self.name, &self.location)?;
-            // Do not join the queue until this client has a socket, since other clients would
-            // remove a waiter without one. Most acquisitions need no socket, because the lock is
-            // free.
+            // If this client has no socket yet, first try without joining the queue, since other
+            // clients would remove a waiter that has none. Most acquisitions find the lock free and
+            // never need one. If the lock is held, the code below binds a socket and tries again.
             if let Op::Acquire { waiter_info, .. } = &mut op
                 && !opened.is_listening()
             {
@@ -77,7 +77,8 @@ impl Store {
                     if let (Reply::Held(_), Op::Acquire { waiter_info, .. }) = (&reply, &mut op)
                         && let Some(socket) = kept.as_ref().and_then(listen)
                     {
-                        // Sending fails if the engine has ended, which needs no socket.
+                        // Sending fails only if the engine has ended, and then the socket is not
+                        // needed.
                         _ = self.listener.send(socket);
                         *waiter_info = kept.take();
                         continue;
@@ -185,9 +186,10 @@ fn unopened(name: &Arc<str>, why: Unopened) -> NodeError {
     }
 }
 
-/// How much longer than its time limit an op may take while others are busy. If a release is
-/// abandoned, all waiters must wait until the lease ends. A record waits for the disk, which its
-/// job may have kept busy. An acquisition has its caller's limit, and a renewal is repeated.
+/// How much longer than its time limit an op may take while the store is busy. A release gets extra
+/// time, since abandoning it makes all waiters wait until the lease ends. So does a job's record,
+/// which waits for a disk that the job may have kept busy. An acquisition keeps its caller's limit,
+/// and a failed renewal is repeated anyway.
 pub(super) fn busy_timeout(op: &Op) -> Duration {
     match op {
         Op::Release { .. }
@@ -203,9 +205,10 @@ pub(super) fn busy_timeout(op: &Op) -> Duration {
 /// have a turn on the busiest host.
 const MAX_LOAD: Duration = Duration::from_secs(30);
 
-/// The longest time for which SQLite itself retries a busy database. Only clients that have not
-/// taken a turn (see `StoreLocks`) can be in its way.
+/// The longest time for which SQLite itself retries a busy database. It can be short, since clients
+/// first take the directory lock of `StoreLocks`. Only a client without that lock can block SQLite.
 const MAX_BUSY: Duration = Duration::from_millis(25);
 
-/// The shortest time for which SQLite retries, so that even the last attempt does.
+/// The shortest time for which SQLite retries a busy database. It lets even an attempt at the
+/// deadline retry briefly.
 const MIN_BUSY: Duration = Duration::from_millis(5);

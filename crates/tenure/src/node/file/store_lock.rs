@@ -1,4 +1,4 @@
-//! Gives one client at a time a turn to lock the store.
+//! A lock on a directory, which lets only one client at a time try to lock the store's file.
 
 use std::{
     os::fd::OwnedFd,
@@ -17,17 +17,17 @@ use super::{
     table::Fault,
 };
 
-/// A directory next to the store, on which clients take turns.
+/// A directory next to the store, which each client locks with `flock` before a transaction.
 ///
 /// SQLite acquires its lock in several steps, and a process that has done the first step prevents
 /// all others from doing the last. With hundreds of processes on a busy host, hardly any
-/// transaction would succeed. So they first compete for a lock with a single step, and only the
-/// winner asks SQLite for its lock. Mutual exclusion depends on SQLite's lock alone: a client
-/// without a turn is slower, but still correct.
+/// transaction would succeed. So they first compete for this lock, which takes a single step, and
+/// only the winner asks SQLite for its lock. Mutual exclusion depends on SQLite's lock alone: a
+/// client without the directory lock is slower, but still correct.
 #[derive(Debug)]
 pub(super) struct StoreLocks(PathBuf);
 
-/// One client's turn, until this is dropped.
+/// The held lock on the directory, which is released when this is dropped.
 #[derive(Debug)]
 pub(super) struct StoreLock(OwnedFd);
 
@@ -44,11 +44,12 @@ impl StoreLocks {
         place::identity(&self.0).ok()
     }
 
-    /// Takes a turn. `None` if the file system does not support such locks.
+    /// Locks the directory without blocking. Returns `None` if it cannot be opened, or the file
+    /// system does not support such locks.
     ///
     /// # Errors
     ///
-    /// [`Fault::Busy`] while another client has its turn.
+    /// [`Fault::Busy`] while another client has the directory locked.
     pub(super) fn take(&self) -> Result<Option<StoreLock>, Fault> {
         let flags = OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
         let Ok(directory) = openat(CWD, &self.0, flags, Mode::empty()) else { return Ok(None) };
@@ -62,8 +63,8 @@ impl StoreLocks {
 
 impl Drop for StoreLock {
     fn drop(&mut self) {
-        // Closing the file is not enough, since a process that was forked in the meantime has it
-        // open too.
+        // Unlock explicitly. Closing the descriptor is not enough, since a process that was forked
+        // in the meantime has a copy of it.
         _ = flock(&self.0, FlockOperation::Unlock);
     }
 }
@@ -71,8 +72,8 @@ impl Drop for StoreLock {
 /// The pauses between the attempts of an op. They are short for releases and renewals, which must
 /// not be delayed by clients that wait.
 ///
-/// The kernel could wake clients in turn. But if one of them is stopped while it waits, those
-/// behind it would stay asleep.
+/// Clients poll, although a blocking `flock` would let the kernel wake them one by one. If one of
+/// them were frozen while it waited, those behind it would stay asleep.
 pub(super) fn pauses(op: &Op) -> Backoff {
     let longest = match op {
         Op::Acquire { .. } | Op::Poll(_) | Op::Inspect(_) | Op::Clock => MAX_PAUSE,

@@ -1,14 +1,14 @@
 //! What must outlive a power loss: the records of runs, and a ceiling above all fencing tokens.
 //!
-//! The table of locks is never synced. That would cost five syncs for each grant, renewal and
-//! release, during which no other process could use the store, and a disk that is busy with the job
-//! would cost the job its lock. The little that must last is in a database of its own, which SQLite
-//! syncs. It is written rarely, and never while the table of locks is locked.
+//! The table of locks is never synced to disk. That would cost five syncs for each grant, renewal
+//! and release, and no other process could use the store meanwhile. A job that kept the disk busy
+//! could then lose its own lock. So the little that must survive is in a separate database, which
+//! SQLite syncs. It is written rarely, and never while the table of locks is locked.
 //!
-//! The ceiling is a minute above the last fencing token. A grant above it is rolled back, and
-//! repeated after the sync. The first client of a boot checks the table of locks, and makes the old
-//! ceiling the floor of all fencing tokens. WAL mode would sync less, but release cb1315d refuses
-//! it.
+//! The ceiling is set a minute above the latest fencing token. A grant that would exceed it is
+//! rolled back, and repeated once a higher ceiling is synced. After a reboot, the first client
+//! checks the table of locks, and makes the old ceiling the floor of all new fencing tokens.
+//! SQLite's WAL mode would sync less, but version cb1315d of tenure refuses it.
 
 use std::{
     fs::{self, File},
@@ -54,7 +54,7 @@ impl Synced {
     }
 
     /// Reads this boot's range of fencing tokens; `None` if nothing has been synced yet. The first
-    /// call after a reboot runs `recover`, while the other clients wait for their turn.
+    /// call after a reboot runs `recover`, and keeps other clients out meanwhile.
     pub(super) fn enter_boot(
         &self,
         boot: &Boot,
@@ -63,8 +63,8 @@ impl Synced {
         if !self.exists() {
             return Ok(None);
         }
-        // Keep a fault of `recover` apart: it concerns the table of locks, and not the synced
-        // database.
+        // Pass an error of `recover` out through this variable. It concerns the table of locks, and
+        // `transact` would report it as a fault of the synced database.
         let mut unrecovered = None;
         let fencing_tokens = self.transact(|transaction| {
             let Some((written_in, fencing_tokens)) = read_fencing_tokens(transaction)? else {
@@ -122,8 +122,8 @@ impl Synced {
         self.transact(|transaction| {
             transaction.execute("DELETE FROM records WHERE ends_us < ?1", [signed(wall_us)])?;
             for (key, record, keep) in records {
-                // Do not overwrite a newer record: this process may have been stopped since it held
-                // the lock.
+                // Do not overwrite a newer record. This process may have been frozen since it held
+                // the lock, and a later holder may have written one.
                 let kept = read_record(transaction, key, wall_us)?;
                 if kept.is_some_and(|kept| kept.is_newer_than(record)) {
                     continue;
@@ -168,10 +168,13 @@ impl Synced {
     fn prepare(&self, transaction: &Transaction<'_>) -> Result<(), Fault> {
         match transaction.query_row("PRAGMA user_version", [], |row| row.get(0))? {
             0 => {
-                // SQLite syncs the directory's entries, but not the entry of the directory.
+                // The database is new, so sync the parent directory. SQLite syncs the entries
+                // inside the database's directory, but not that directory's own entry in its
+                // parent.
                 let parent = self.directory.parent().unwrap_or(&self.directory);
                 let synced = File::open(parent).and_then(|parent| parent.sync_all());
-                // A user may be permitted to write to a directory, but not to read it.
+                // Ignore a permission error: a user may be allowed to write to the parent but not
+                // to read it, and then cannot open it for the sync.
                 if let Err(error) = synced
                     && error.kind() != io::ErrorKind::PermissionDenied
                 {
@@ -239,9 +242,9 @@ fn record_sum(key: &LockKey, record: &[u8], ends_us: i64) -> i64 {
     sum([Some(key.as_bytes()), Some(record), Some(&ends_us.to_le_bytes())])
 }
 
-/// How far the ceiling is raised above a fencing token. Fencing tokens follow the clock, so grants
-/// cost one sync in this time. If a reboot takes less than this time, fencing tokens may be ahead
-/// of the clock for the rest of it.
+/// How far the ceiling is raised above a fencing token: one minute. Fencing tokens follow the
+/// clock, so grants cause one sync a minute. After a reboot that takes less than that, fencing
+/// tokens may be ahead of the clock for the rest of the minute.
 const RESERVED_US: u64 = 60_000_000;
 
 const VERSION: i64 = 1;

@@ -47,7 +47,8 @@ impl Worker {
 
     fn carry_out(&mut self, request: StoreRequest) {
         let StoreRequest { op, deadline, started, answer } = request;
-        // As on a server, an op that nobody waits for is not started, except a release.
+        // Skip an op whose caller has stopped waiting, as is done for a server. A release is always
+        // carried out.
         if !answer.is_closed() || matches!(op, Op::Release { .. }) {
             started.store(true, Ordering::Release);
             // Sending fails if the caller has stopped waiting.

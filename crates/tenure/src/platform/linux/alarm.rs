@@ -26,7 +26,7 @@ impl SystemAlarm {
         let nanos = at.as_nanos();
         let value = Timespec {
             tv_sec: i64::try_from(nanos / 1_000_000_000).unwrap_or(i64::MAX),
-            // Zero in both fields would disarm the timer.
+            // Use at least 1 ns, since zero in both fields would disarm the timer.
             tv_nsec: i64::try_from(nanos % 1_000_000_000).unwrap_or(0).max(1),
         };
         let once = Timespec { tv_sec: 0, tv_nsec: 0 };

@@ -42,7 +42,8 @@ impl BootUnknown {
 /// Reads the id of the boot, and the offset of this process's lease clock in nanoseconds.
 pub(crate) fn read_boot() -> Result<(String, i64), BootUnknown> {
     let id = of_kernel(BOOT_ID)?;
-    // If something is mounted over the file, it may even change with each reading.
+    // Read the id twice and compare: a file that is mounted over the kernel's may give a new id at
+    // each read.
     if !is_id(&id) || of_kernel(BOOT_ID)? != id {
         return Err(BootUnknown::NoId(BOOT_ID, id));
     }
@@ -66,7 +67,8 @@ fn offset() -> Result<i64, BootUnknown> {
         let link = fs::read_link(format!("/proc/self/ns/{name}"));
         link.map_err(|error| BootUnknown::Io("/proc/self/ns", error))
     };
-    // The file shows the offsets of the children's namespace.
+    // The file shows the offsets of the namespace for this process's children. So it is usable only
+    // if this process is in that same namespace.
     if namespace("time")? != namespace("time_for_children")? {
         return Err(BootUnknown::BetweenNamespaces);
     }
@@ -89,7 +91,7 @@ fn of_kernel(path: &'static str) -> Result<String, BootUnknown> {
     let mut file = File::open(path).map_err(io)?;
     let is_proc = fstatfs(&file).map_err(|error| io(error.into()))?.f_type == PROC;
     let stat = statx(&file, "", AtFlags::EMPTY_PATH, StatxFlags::empty());
-    // Linux before 5.8 does not report mounts.
+    // Linux before 5.8 does not report mount points, so there only `is_proc` can detect a mount.
     let is_mounted =
         stat.is_ok_and(|stat| stat.stx_attributes.contains(StatxAttributes::MOUNT_ROOT));
     if !is_proc || is_mounted {

@@ -21,9 +21,9 @@ pub(crate) fn create(file: &Path, mode: u32) -> io::Result<()> {
 
 /// The type of the directory's file system, unless it is known to be local.
 ///
-/// If several hosts share it, or if another program or kernel serves it, file locks may not exclude
-/// others, and the clock since boot is not the same for all. It is impossible to list all such file
-/// systems, so the local ones are listed.
+/// File locks may not work on a file system that several hosts share, or that another program or
+/// kernel serves. Its users may also have different clocks since boot. Such file systems cannot all
+/// be listed, so `LOCAL` lists the safe ones instead.
 pub(crate) fn foreign_file_system(directory: &Path) -> io::Result<Option<String>> {
     let stat = rustix::fs::statfs(directory)?;
     let magic = u32::try_from(stat.f_type & 0xffff_ffff).unwrap_or(0);

@@ -1,4 +1,4 @@
-//! A mark that forked children do not inherit.
+//! Detects a fork through a page of memory that the kernel zeroes in each child.
 
 use std::{
     ptr,
@@ -23,7 +23,7 @@ fn marked(mark: &AtomicU64) -> u64 {
         0 => {
             let next = LAST.fetch_add(1, Ordering::Relaxed) + 1;
             let marked = mark.compare_exchange(0, next, Ordering::Relaxed, Ordering::Relaxed);
-            // Another thread was faster.
+            // If another thread has set the mark first, use its number.
             marked.map_or_else(|other| other, |_| next)
         }
         marked => marked,

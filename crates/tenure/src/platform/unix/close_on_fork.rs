@@ -1,8 +1,8 @@
 //! Closes the engine's sockets in a forked child.
 //!
-//! A waiter counts as alive while its connection is open. If a child kept a copy, the waiters of a
-//! killed parent would each block the queue for the TTL of a hand-over. Only some systems
-//! have the flag `FD_CLOFORK`, so a handler of the C library's `fork` does the same.
+//! A waiter counts as alive while its connection is open. If a child kept a copy of the socket, the
+//! waiters of a killed parent would each block the queue for the TTL of a hand-over. Only some
+//! systems have the flag `FD_CLOFORK`, so a `pthread_atfork` handler closes the sockets instead.
 
 use std::{
     os::fd::{AsRawFd, RawFd},
@@ -12,9 +12,9 @@ use std::{
     },
 };
 
-/// The sockets to close in a forked child: a bit for each descriptor below 2^20, which is Linux's
-/// default for the highest limit. No mutex, since a child could find it locked. Pages that are
-/// never written take no memory.
+/// A bitmap of the sockets to close in a forked child. It has a bit for each descriptor below 2^20,
+/// Linux's default ceiling on open files. It uses atomics, since a child could inherit a mutex in
+/// its locked state. Pages that are never written take no memory.
 static MARKS: [AtomicU64; WORDS] = [const { AtomicU64::new(0) }; WORDS];
 
 /// How many leading words of `MARKS` may contain a mark.

@@ -29,9 +29,9 @@ pub(crate) fn open_without_blocking(path: &Path) -> io::Result<File> {
     OpenOptions::new().read(true).custom_flags(flags).open(path)
 }
 
-/// Opens a file that can be read only once. Reading blocks as long as a writer has it open, since
-/// that may be asking a person for a passphrase. A named pipe that gets no writer in time reads as
-/// empty.
+/// Opens a file that can be read only once, such as a pipe. Reading blocks as long as a writer has
+/// it open, since the writer may be asking a person for a passphrase. A named pipe that gets no
+/// writer in time reads as empty.
 pub(crate) fn open_pipe(path: &Path) -> io::Result<File> {
     let file = open_without_blocking(path)?;
     let kind = file.metadata()?.file_type();

@@ -36,6 +36,7 @@ pub(crate) fn is_shortage(error: &io::Error) -> bool {
             Some(Errno::MFILE | Errno::NFILE | Errno::AGAIN | Errno::NOMEM | Errno::NOBUFS)
         )
     };
-    // Some errors, such as those of name lookups, hide their cause.
+    // Some errors, such as those of name lookups, hide their cause. So also test for a shortage by
+    // opening `/dev/null`.
     is_one(error) || File::open("/dev/null").is_err_and(|error| is_one(&error))
 }

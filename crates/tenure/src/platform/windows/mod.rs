@@ -44,7 +44,7 @@ pub(crate) fn is_shortage(error: &io::Error) -> bool {
 /// Makes a connection fail if its peer does not answer after this long without traffic. The time
 /// limits of requests detect a peer that vanishes during a request.
 pub(crate) fn notice_silence(stream: &TcpStream, limit: Duration) -> io::Result<()> {
-    // Windows gives up after ten probes.
+    // Windows gives up after ten probes, so this interval makes them last `limit` in total.
     let probes = TcpKeepalive::new().with_time(limit).with_interval(limit / 10);
     SockRef::from(stream).set_tcp_keepalive(&probes)
 }

@@ -22,8 +22,8 @@ pub(super) fn real(directory: &Path) -> Result<PathBuf, Unfit> {
     let mut rest: VecDeque<OsString> = names(directory).collect();
     let mut at = PathBuf::from("/");
     let mut links = 0;
-    // A directory seen so far that only this user and root can enter. Nobody else can reach
-    // anything in it.
+    // A directory on the path so far that only this user and root can enter. Nobody else can reach
+    // anything below it, so write permissions there do not matter.
     let mut closed = None;
     check(&at, &metadata(&at)?, true)?;
     while let Some(name) = rest.pop_front() {
@@ -138,7 +138,8 @@ fn is_trusted(user: u32) -> bool {
 /// user, with a umask that permits the group to write.
 fn is_private_group(metadata: &fs::Metadata) -> bool {
     let user = rustix::process::geteuid().as_raw();
-    // Names may be in any encoding; it only matters which are equal.
+    // Map each byte to a character, since names may be in any encoding. They are only compared for
+    // equality.
     let read = |file| -> String {
         fs::read(file).unwrap_or_default().into_iter().map(char::from).collect()
     };

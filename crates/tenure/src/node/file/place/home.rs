@@ -11,8 +11,8 @@ use super::{Unfit, directory::make_private};
 
 /// `~/.local/state/tenure` in the home directory of the user's account. Creates it if necessary.
 ///
-/// A run-time directory would be missing in cron jobs. `$HOME` is only the second choice, since
-/// `sudo` may keep that of another user.
+/// A runtime directory such as `$XDG_RUNTIME_DIR` is not used, since cron jobs lack it. The home in
+/// `/etc/passwd` is preferred to `$HOME`, since `sudo` may keep another user's `$HOME`.
 pub(super) fn own_directory() -> Result<PathBuf, Unfit> {
     let user = rustix::process::geteuid().as_raw();
     let home = home_in_passwd(user)?.or_else(std::env::home_dir);
@@ -29,15 +29,16 @@ pub(super) fn own_directory() -> Result<PathBuf, Unfit> {
 ///
 /// # Errors
 ///
-/// If the accounts cannot be read just now, for example for lack of a descriptor. With `$HOME`
-/// instead, this process might use another store than the others, and exclude nobody.
+/// Fails if `/etc/passwd` exists but cannot be read, for example for lack of a file descriptor.
+/// Falling back to `$HOME` could select a different store from that of other processes, so the
+/// locks would not exclude them.
 fn home_in_passwd(user: u32) -> Result<Option<PathBuf>, Unfit> {
     let accounts = match fs::read(ACCOUNTS) {
         Ok(accounts) => accounts,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(Unfit::Io(ACCOUNTS.into(), error)),
     };
-    // Names may be in any encoding.
+    // Parse bytes and not text, since names may be in any encoding.
     Ok(accounts.split(|byte| *byte == b'\n').find_map(|account| {
         let mut fields = account.split(|byte| *byte == b':');
         let number = std::str::from_utf8(fields.nth(2)?).ok()?.parse::<u32>().ok()?;

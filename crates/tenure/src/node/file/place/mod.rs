@@ -1,9 +1,9 @@
 //! Where the store is, and whether its place is safe.
 //!
-//! The file belongs to this user, and no other user may open it, or rename or replace it or a
-//! directory above it. It has one name and one path, since SQLite derives the journal's name from
-//! the path. Each transaction compares the file's device and inode. The file system must be on a
-//! list of local ones, and nothing overrides that.
+//! The file must belong to this user. No other user may be able to open it, or to rename or replace
+//! it or a directory above it. It must have only one name and one path, since SQLite derives the
+//! journal's name from the path. Each transaction checks by device and inode that the file was not
+//! replaced. The file system must be on a list of local ones, and no setting overrides that.
 
 mod directory;
 mod home;
@@ -49,12 +49,14 @@ pub(super) fn prepare(location: &Location) -> Result<(PathBuf, Identity), Unfit>
 pub(super) fn prepare_file(file: &Path) -> Result<Identity, Unfit> {
     make(file)?;
     let identity = check(file)?;
-    // SQLite would apply any journal that is there.
+    // Check the journal too, if there is one, since SQLite would apply it to the file whoever wrote
+    // it.
     match check(&beside(file, "-journal")) {
         Err(Unfit::Io(_, error)) if error.kind() == io::ErrorKind::NotFound => {}
         checked => _ = checked?,
     }
-    // SQLite would read these files instead of the store. Our stores never have them.
+    // Refuse the files of SQLite's WAL mode, which SQLite would read instead of the store. tenure
+    // never creates them.
     for suffix in ["-wal", "-shm"] {
         let log = beside(file, suffix);
         if fs::symlink_metadata(&log).is_ok() {

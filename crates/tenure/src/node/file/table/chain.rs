@@ -1,8 +1,8 @@
 //! The rows, linked in the order of their keys.
 //!
-//! A checksum proves that a row is intact, but not that a row is *missing*: if a byte of its key or
-//! of the B-tree is damaged, SQLite does not find the row, and a second client would get the lock.
-//! So each row names the next key. A key is absent only if an intact row proves it.
+//! A checksum shows that a row is intact, but cannot reveal a lost row. If a byte of its key or of
+//! the B-tree is damaged, SQLite does not find the row, and a second client would get the lock. So
+//! each row stores the next key, and a key is taken as absent only if an intact row links past it.
 
 use rusqlite::{OptionalExtension as _, Statement, Transaction, params};
 use tenure_core::Shown;
@@ -16,8 +16,8 @@ use super::{
 #[derive(Debug)]
 pub(super) enum Found {
     Here(StoredLock),
-    /// The key has no row. These are the key and the row before it, whose link to the next key
-    /// proves that.
+    /// The key has no row. The fields are the preceding key and its row, whose link skips the key
+    /// that was sought.
     After(Vec<u8>, StoredLock),
 }
 

@@ -1,8 +1,8 @@
 //! Converts a store of layout 1, which had no checksums and no links between its rows.
 //!
-//! A process of that release may still have the file open, and checks the layout only once. Its
-//! writes have too few columns for the new tables, so SQLite refuses them. It can then neither
-//! acquire nor renew, and its lease ends by its own clock before the converted row does.
+//! A process of the older tenure may still have the file open, and it checks the layout only once.
+//! Its writes have too few columns for the new tables, so SQLite refuses them. It can then neither
+//! acquire nor renew, and its lease ends by its own clock before the converted row expires.
 //!
 //! The conversion is one transaction. A trigger stops the old process from sweeping rows.
 
@@ -41,10 +41,10 @@ pub(super) fn convert(
     Ok(())
 }
 
-/// Refuses the conversion while a lock is held, if this process's clock is behind the host's.
-/// Layout 1 has times on the clock of the process that wrote them, so a lease that it considers
-/// valid would count as expired after the conversion. Its end cannot be moved either, since the
-/// holder would take the later end for a renewal.
+/// Refuses the conversion if a lock is held and this process's clock is behind the host's, as in a
+/// time namespace. Layout 1 stores times on the writer's clock, and the new layout uses the host's.
+/// So a valid lease could seem expired after the conversion. Its end cannot be moved either, since
+/// the holder would mistake the later end for a renewal.
 fn check_clock(transaction: &Transaction<'_>, boot: &Boot) -> Result<(), Fault> {
     let Some(own_ms) = boot.own_time_if_behind() else { return Ok(()) };
     let sql = "SELECT EXISTS (SELECT * FROM locks WHERE boot = ?1 AND token_ends_ms >= ?2)";
@@ -69,7 +69,8 @@ fn locks(transaction: &Transaction<'_>, boot: &Boot) -> Result<Vec<(Vec<u8>, Sto
             fencing_token_ends: full_life,
             ..StoredLock::default()
         };
-        // In layout 1, leases and queues ended with their boot.
+        // In layout 1, leases and queues ended with their boot. So copy them only from rows of the
+        // current boot.
         if row.get::<_, String>("boot")? == boot.id() {
             lock.token = row.get("token")?;
             lock.token_ends = row.get("token_ends_ms")?;
@@ -79,7 +80,8 @@ fn locks(transaction: &Transaction<'_>, boot: &Boot) -> Result<Vec<(Vec<u8>, Sto
         }
         Ok((row.get("key")?, lock))
     };
-    // Commands of that release never removed expired rows, so there may be millions.
+    // Skip expired rows. There may be millions, since the commands of that version of tenure never
+    // removed them.
     let mut select = transaction.prepare(
         "SELECT * FROM old_locks \
          WHERE boot <> ?1 OR max(token_ends_ms, number_ends_ms, queue_ends_ms) >= ?2 ORDER BY key",
@@ -87,7 +89,8 @@ fn locks(transaction: &Transaction<'_>, boot: &Boot) -> Result<Vec<(Vec<u8>, Sto
     let earliest_now = boot.own_time_if_behind().map_or(now, signed);
     let locks = select.query_map(params![boot.id(), earliest_now], read)?;
     let mut locks: Vec<(Vec<u8>, _)> = locks.collect::<Result<_, _>>()?;
-    // Drop the keys that have become reserved since layout 1, which nobody can ask for.
+    // Drop keys that tenure has reserved since layout 1, because nobody can ask for those locks any
+    // more.
     locks.retain(|(key, _)| wire::row_key(key).is_ok());
     Ok(locks)
 }
@@ -108,8 +111,9 @@ fn copy_queues(transaction: &Transaction<'_>) -> Result<(), Fault> {
     Ok(())
 }
 
-/// A trigger that stops an old process from deleting expired rows, the one write that it could
-/// still make. It would not unlink them first, and the gaps would count as damage.
+/// A trigger that stops a process of layout 1 from deleting expired rows, the only write that it
+/// could still make. It would not update the preceding row's `next` link, and the broken link would
+/// look like damage.
 const KEEP_CHAIN: &str = "\
 CREATE TRIGGER keep_chain BEFORE DELETE ON locks
 WHEN OLD.key = (SELECT next FROM locks WHERE key < OLD.key ORDER BY key DESC LIMIT 1)

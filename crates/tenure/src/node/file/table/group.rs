@@ -1,8 +1,9 @@
-//! The shares of a lock that a group holds: one row of the table `shares`.
+//! Stores the shares (readers or permits) of one lock as one row of the table `shares`.
 //!
-//! The table appears with the first group. Earlier versions of this layout ignore it, and to them
-//! the group is one holder. They may take its lock away and leave the row, so the row counts only
-//! while the lock has the group's value. It must exist then, so a missing one is damage.
+//! The table is created when a lock is first shared. Earlier versions of tenure with the same file
+//! layout ignore it, and see the group as one holder. They may take the lock away and leave the row
+//! behind. So the row is valid only while the lock's value is `wire::SHARED`. In that state, a
+//! missing row means damage.
 
 use rusqlite::{Connection, OptionalExtension as _, params};
 
@@ -25,7 +26,8 @@ impl StoredGroup {
         Ok(connection.execute_batch(TABLE)?)
     }
 
-    /// Reads the group of a lock that has the group's value.
+    /// Reads the shares of a lock whose value is `wire::SHARED`. A missing row is reported as
+    /// damage.
     pub(super) fn load(connection: &Connection, key: &[u8]) -> Result<Self, Fault> {
         let sql = "SELECT boot, written_ms, members, sum FROM shares WHERE key = ?1";
         let read = |row: &rusqlite::Row<'_>| <(String, i64, Vec<u8>, i64)>::try_from(row);

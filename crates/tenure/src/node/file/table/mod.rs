@@ -113,8 +113,8 @@ impl StoredTable<'_> {
                 Some(fencing_token) if Some(fencing_token) != before => {
                     self.granted.set(self.granted.get().max(fencing_token.unsigned_abs()));
                 }
-                // Nothing was granted, so restore the stored fencing token: the floor is not the
-                // holder's.
+                // Nothing was granted, so put back the lock's own fencing token. The floor, which
+                // replaced it above, is not the holder's token.
                 _ if before != own.as_ref().and_then(fencing_token) => row.fence = own,
                 _ => {}
             }
@@ -122,8 +122,9 @@ impl StoredTable<'_> {
         })
     }
 
-    /// Removes a few expired rows: more than one op can add, so that a million lock names do not
-    /// leave a million rows. Also converts a few rows from other boots, so that they expire too.
+    /// Removes a few expired rows. It removes them faster than ops add rows, so a million lock
+    /// names do not leave a million rows. Also converts a few rows from other boots to this boot's
+    /// clock, so that they expire too.
     pub(super) fn sweep(&self) -> Result<(), Fault> {
         let now = signed(self.at.ttl_ms);
         let mut select = self.transaction.prepare(
@@ -180,8 +181,9 @@ impl StoredTable<'_> {
         true
     }
 
-    /// Adds the shares to a row that a group holds, and returns them as stored. Like a lease, a
-    /// share of another boot gets the time that it had left when its group was last written.
+    /// If a group of shares holds the lock, loads the shares into `row`, and also returns them as
+    /// stored. A share from another boot gets the time that it had left when its group was last
+    /// written, as a lease does.
     fn load_group(&self, key: &LockKey, row: &mut Row) -> Result<Option<StoredGroup>, Fault> {
         let now = signed(self.at.ttl_ms);
         let ends = ends_ms(row.lock.as_ref());
@@ -190,7 +192,7 @@ impl StoredTable<'_> {
         }
         let group = StoredGroup::load(self.transaction, key.as_bytes())?;
         if !group.members.is_empty() {
-            // The set expires with the lock.
+            // Give the sorted set of shares the same expiry as the lock.
             row.shares = value(Some(StoredValue::Sorted(group.members.clone())), ends);
         }
         if group.boot != self.boot {
@@ -296,7 +298,7 @@ fn members(set: Option<&Stored>) -> &Members {
     }
 }
 
-/// Whether the lock has the value of a group of shares.
+/// Whether readers or permits hold the lock.
 fn is_shared(row: &Row) -> bool {
     row.lock.as_ref().and_then(bytes) == Some(wire::SHARED.as_bytes())
 }

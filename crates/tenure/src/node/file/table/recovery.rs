@@ -1,7 +1,8 @@
 //! Checks the table of locks after a reboot, and repairs what a power loss has left of it.
 //!
-//! The file is never synced, so any of its pages may be old or torn. The holders have ended with
-//! the host, and what must last is in the synced database, so rows that cannot be read may go.
+//! The file is never synced, so after a power loss any of its pages may be old or torn. Unreadable
+//! rows can safely be dropped: their holders ended with the host, and whatever must survive is in
+//! the synced database.
 
 use std::collections::BTreeMap;
 
@@ -21,9 +22,9 @@ use crate::node::file::boot::Boot;
 ///
 /// # Errors
 ///
-/// Returns the damage unrepaired if a row was written in this boot. An earlier version of tenure
-/// has then used the store since the reboot, and the row of a live holder may be among the damaged
-/// ones.
+/// If the table is damaged and one of its intact rows was written in this boot, fails without a
+/// repair. An earlier version of tenure has then used the store since the reboot, so a repair could
+/// drop the row of a live holder.
 pub(in crate::node::file) fn recover(
     connection: &mut Connection,
     boot: &Boot,
@@ -59,7 +60,7 @@ fn check(connection: &mut Connection, boot: &Boot) -> Result<u64, Fault> {
     Ok(largest.unwrap_or(0).unsigned_abs())
 }
 
-/// Checks that each lock with the value of a group has its shares.
+/// Checks that every lock that is marked as shared has an intact row in the table `shares`.
 fn check_groups(connection: &Connection) -> Result<(), Fault> {
     let mut select = connection.prepare("SELECT key FROM locks WHERE token = ?1")?;
     for key in select.query_map([wire::SHARED.as_bytes()], |row| row.get::<_, Vec<u8>>(0))? {
@@ -68,7 +69,8 @@ fn check_groups(connection: &Connection) -> Result<(), Fault> {
     Ok(())
 }
 
-/// The rows with a right checksum, as far as SQLite can read the table from either end.
+/// Returns the rows with a valid checksum. It reads the table from both ends, each time until
+/// SQLite hits damage.
 fn salvage(connection: &Connection) -> Result<BTreeMap<Vec<u8>, StoredLock>, Fault> {
     let mut intact = BTreeMap::new();
     for direction in ["ASC", "DESC"] {

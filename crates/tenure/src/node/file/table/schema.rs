@@ -5,7 +5,7 @@ use rusqlite::{Connection, Transaction, TransactionBehavior};
 use super::{Fault, ask, chain::Chain, first_layout};
 use crate::node::file::boot::Boot;
 
-/// Begins the first transaction of a connection, in a file that has the tables of this layout.
+/// Begins the first transaction of a connection, and creates or converts the tables if necessary.
 pub(in crate::node::file) fn begin<'a>(
     connection: &'a mut Connection,
     boot: &Boot,
