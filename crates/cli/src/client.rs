@@ -33,8 +33,9 @@ pub(crate) fn connect_silently(server: &ServerArgs) -> Result<Client, Failure> {
     builder(server).clone().connect().map_err(|error| of_config(&error))
 }
 
-/// Refuses the path of a store that does not exist, for a command that only reads. The client would
-/// create the store, and find every lock free. `--local` cannot be mistyped, so it passes.
+/// Fails if the path of an embedded store does not exist. Commands that only read call this, since
+/// after a typo the client would create a new store, and find every lock free. `--local` has no
+/// path to mistype, so it is not checked.
 ///
 /// # Errors
 ///
@@ -45,7 +46,7 @@ pub(crate) fn require_stores(server: &ServerArgs) -> Result<(), Failure> {
         return Ok(());
     }
     for path in builder(server).store_paths() {
-        // The client explains every other fault of a path.
+        // Report only a missing file here. The client reports any other problem with the path.
         if matches!(path.try_exists(), Ok(false)) {
             let path = tenure_core::Shown::new(path.as_os_str().as_encoded_bytes());
             let failure = Failure::new(exit::UNKNOWN, format!("there is no store at {path}"));

@@ -21,7 +21,8 @@ pub(crate) fn parse(text: &str) -> Result<Duration, String> {
         let (name, after) = after.split_at(after.find(is_of_number).unwrap_or(after.len()));
         let unit = UNITS.iter().find(|(names, _)| names.contains(&name.trim_matches(' ')));
         last_unit = match unit {
-            // `1m30m` is more likely a typo than 31 minutes.
+            // Units must get smaller from left to right, since `1m30m` is more likely a typo than
+            // 31 minutes.
             Some((_, nanos)) if *nanos < last_unit => *nanos,
             _ => return Err(FORM.to_owned()),
         };
@@ -31,7 +32,7 @@ pub(crate) fn parse(text: &str) -> Result<Duration, String> {
     Ok(sum)
 }
 
-/// The duration of so many units. `number` has only digits and points.
+/// Converts a number of one unit into a duration. `number` contains only digits and decimal points.
 fn term(number: &str, nanos_per_unit: u128) -> Result<Duration, String> {
     let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
     if whole.len() + fraction.len() == 0 || fraction.contains('.') {

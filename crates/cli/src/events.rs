@@ -24,8 +24,9 @@ use crate::{
     system::{ENDING, Moment, SystemTimer, is_ignored, receive},
 };
 
-/// Lets signals end the process until [`Events::watch`] is called, even if it is the first process
-/// of a container. The kernel discards the signals that such a process does not handle.
+/// If tenure is PID 1, as in a container, makes terminating signals end the process until
+/// [`Events::watch`] is called. Handlers are needed for that, since the kernel discards the signals
+/// that PID 1 does not handle.
 pub(crate) fn end_by_signals() {
     if std::process::id() != 1 {
         return;
@@ -37,7 +38,7 @@ pub(crate) fn end_by_signals() {
     }
 }
 
-/// Whether no [`Events`] receive the signals.
+/// True until [`Events`] takes over the handling of signals.
 static ARE_UNWATCHED: AtomicBool = AtomicBool::new(true);
 
 /// An event for the main thread.
@@ -126,14 +127,14 @@ impl Events {
         }
     }
 
-    /// Whether SIGTERM or SIGINT has been among the events. Other signals may be meant for the
-    /// command alone, as SIGHUP often is.
+    /// Whether SIGTERM or SIGINT has been received. Other signals are not recorded here, since they
+    /// may be meant for the command alone, as SIGHUP often is.
     pub(crate) const fn was_told_to_end(&self) -> bool {
         self.was_told_to_end
     }
 
-    /// Lets waits outlast the signals with which services are reloaded, and their logs rotated. At
-    /// a terminal, SIGHUP means that the user has left.
+    /// Makes waits ignore the signals that reload a service or rotate its logs. SIGHUP is among
+    /// them only without a terminal, since at a terminal it means that the user has left.
     pub(crate) const fn survive_reloads(&mut self, has_terminal: bool) {
         self.reloads = if has_terminal { &[SIGUSR1, SIGUSR2] } else { &[SIGHUP, SIGUSR1, SIGUSR2] };
     }
@@ -168,9 +169,9 @@ impl Events {
     }
 }
 
-/// Returns the signals that end a wait for the lock, and that are forwarded to the command, except
-/// those that were ignored when tenure started. Handling the real-time signals too would take 0.1
-/// ms at each start.
+/// Returns the signals that end a wait for the lock, or are forwarded to a running command. Signals
+/// that were ignored when tenure started are left out. So are the real-time signals, whose handlers
+/// would take 0.1 ms to install at each start.
 fn ending() -> impl Iterator<Item = i32> {
     ENDING.iter().copied().filter(|signal| !is_ignored(*signal))
 }

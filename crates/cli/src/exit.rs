@@ -26,7 +26,8 @@ pub(crate) const NOT_WRITTEN: u8 = 74;
 /// Another client holds the lock.
 pub(crate) const BUSY: u8 = 75;
 
-/// The job has run in this period by another schedule than that of this call.
+/// The job has already run in this period, but under a different schedule from the one given in
+/// this call.
 pub(crate) const OTHER_CALENDAR: u8 = 78;
 
 /// The command exists but cannot be executed.
@@ -51,7 +52,7 @@ pub(crate) fn of_system(error: &io::Error, otherwise: u8) -> u8 {
     }
 }
 
-/// The meaning of a code for some commands, or for all if none is named.
+/// The meaning of an exit code for the subcommands in `commands`, or for all if that list is empty.
 struct Meaning {
     code: u8,
     commands: &'static [&'static str],

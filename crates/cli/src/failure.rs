@@ -37,8 +37,8 @@ pub(crate) enum Skipped {
 }
 
 impl Skipped {
-    /// Whether the skip is routine, as it happens on all hosts but one, so that `--quiet` may hide
-    /// it.
+    /// Whether the skip is routine, so that `--quiet` may hide it. A routine skip is expected on
+    /// every host except the one that runs the command.
     pub(crate) fn is_routine(self) -> bool {
         self != Self::NotDue
     }
@@ -112,7 +112,8 @@ pub(crate) fn chain(error: &dyn Error) -> String {
     let mut source = error.source();
     while let Some(error) = source {
         let error_text = error.to_string();
-        // Some errors repeat the text of their cause, and some causes that of their error.
+        // Skip a cause if the text so far already ends with it, or if it ends with the previous
+        // error's text.
         if !text.ends_with(&error_text) && !error_text.ends_with(&before) {
             text.push_str(": ");
             text.push_str(&error_text);
@@ -175,9 +176,9 @@ fn nodes_errors<'a>(error: &'a (dyn Error + 'static)) -> Vec<&'a NodeError> {
     errors.map(|errors| errors.iter().collect()).unwrap_or_default()
 }
 
-/// Returns a hint on what to try, in terms of the command's options. An error that needs a change
-/// on a server comes first, since trying again does not help then. A timeout comes last, since the
-/// other failures may have ended the request early.
+/// Returns a hint on what to try, in terms of the command's options. It picks one of the errors.
+/// One that is not retryable is preferred, since it needs a change on a server. A timeout is the
+/// last choice, since the other failures may have ended the request early.
 fn remedy<'a>(errors: impl Iterator<Item = &'a NodeError>) -> Option<&'static str> {
     use NodeErrorKind as Kind;
     let error =

@@ -28,7 +28,7 @@ pub(crate) fn described(inspection: &Inspection) -> Option<String> {
     Some(text)
 }
 
-/// How many readers or permit holders hold a lock, and how many permits they have.
+/// Describes how many readers or permit holders hold a lock, and how many permits they have.
 fn of_group(shares: &Shares) -> String {
     if shares.permits_in_use == shares.count {
         return members(shares);

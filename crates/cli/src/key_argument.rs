@@ -1,10 +1,10 @@
-//! Writes a key as a shell's user would type it.
+//! Quotes a key so that it can be pasted into a shell.
 
 use tenure_core::Shown;
 
-/// The words that give this key to a command, after its options.
+/// Returns the shell text that passes this key to a `tenure` command. It belongs after the options.
 ///
-/// The shell removes the quotes, so no key on the command line needs an escape of our own.
+/// Only the shell's own quoting is used, so tenure needs no escape syntax for keys.
 pub(crate) fn of(key: &[u8]) -> String {
     // No argument can contain NUL.
     if key.contains(&0) {
@@ -39,7 +39,8 @@ fn with_escapes(key: &[u8]) -> String {
         words.extend(chunk.valid().chars().map(|letter| match letter {
             '\n' | '\r' | '\t' => Shown::new(&letter.to_string()).to_string(),
             '\\' => r"\\".to_owned(),
-            // After `\'`, an interactive shell may take a `!` for a reference to its history.
+            // Let a single quote fall through to the hex escape. After `\'`, an interactive shell
+            // may take a later `!` for history expansion.
             letter if letter != '\'' && Shown::is_plain(letter) => letter.to_string(),
             letter => escaped(letter.to_string().as_bytes()),
         }));

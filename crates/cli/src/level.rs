@@ -1,8 +1,9 @@
-//! What a server does not offer to locks.
+//! Describes a server's shortcomings for locks: missing features, and eviction of keys.
 
 use tenure::NodeReport;
 
-/// Says what is lost or at risk at a server, in lines that begin with its name.
+/// Returns a line for each shortcoming of a server: features that it lacks, or a policy that evicts
+/// keys. Each line begins with the server's name.
 pub(crate) fn shortcomings(report: &NodeReport) -> Vec<String> {
     let NodeReport { node, level, eviction_policy, .. } = report;
     let mut lines = Vec::new();

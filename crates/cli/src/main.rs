@@ -76,7 +76,8 @@ fn main() -> ExitCode {
     code
 }
 
-/// Names the skipped files in an error that a missing setting can cause, such as a refused login.
+/// Adds the unreadable configuration files to an error message, if a missing setting could have
+/// caused the error, as with a refused login.
 fn blame_files(failure: Failure, unreadable: &[String]) -> Failure {
     if unreadable.is_empty() || !matches!(failure.code, exit::USAGE | exit::UNKNOWN) {
         return failure;

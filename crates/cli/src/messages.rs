@@ -31,7 +31,7 @@ pub(crate) fn print_message(message: &str) {
     }
 }
 
-/// Escapes line breaks and control characters in text from others.
+/// Escapes line breaks and control characters in untrusted text, and limits its length.
 pub(crate) fn one_line(text: &str) -> String {
     Shown::new(text.trim_end()).at_most(MAX_LINE).to_string()
 }
@@ -110,17 +110,17 @@ fn write(lines: &Receiver<String>, unwritten: &Unwritten) {
     }
 }
 
-/// The length at which a message is cut. It is enough for the errors of a dozen servers, each of
-/// which is limited.
+/// The length at which a message is cut. It is enough for the errors of a dozen servers, since each
+/// error's length is limited too.
 const MAX_LINE: usize = 8_000;
 
 /// The capacity of the queue of unwritten lines, which is more than tenure ever prints at once.
 const MAX_LINES: usize = 64;
 
-/// How long to wait at the end for a reader that does not read.
+/// How long `flush` waits while standard error is blocked, such as by a pipe that nobody reads.
 const FLUSH: Duration = Duration::from_millis(250);
 
-/// How often to check whether somebody reads.
+/// How often `flush` checks whether standard error is blocked.
 const SLICE: Duration = Duration::from_millis(50);
 
 /// How many times `flush` waits for `SLICE` at most, which makes five seconds. On a machine that is

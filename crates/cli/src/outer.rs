@@ -1,5 +1,5 @@
-//! The locks that enclosing `tenure run`s or scripts hold around this process, according to its
-//! environment.
+//! Reads from the environment which locks are held by the `tenure run`s or scripts that enclose
+//! this process.
 
 use std::{env, ffi::OsString, time::Duration};
 
@@ -7,7 +7,7 @@ use tenure::{FencingToken, Holder, Inspection, Lease, LockKey, Token};
 
 use crate::{args::Prefix, duration};
 
-/// The variable with the fencing tokens of all locks that are held around a command, separated by
+/// The environment variable that lists the fencing tokens of all enclosing runs, separated by
 /// commas.
 pub(crate) const OUTER_FENCES: &str = "TENURE_OUTER_FENCES";
 
@@ -58,13 +58,14 @@ pub(crate) fn fencing_token(key: &LockKey) -> Option<FencingToken> {
     FencingToken::new(fencing_token.parse().ok()?)
 }
 
-/// The TTL with which the nearest outer run renews this key. `None` for the hold of a script.
+/// The TTL with which the nearest outer run renews this key. `None` if no outer run names the key,
+/// as when a script holds it through `tenure acquire`.
 pub(crate) fn ttl(key: &LockKey) -> Option<Duration> {
     index_of(key)?;
     duration::parse_ttl(&format!("{}ms", env::var(TTL_MS).ok()?)).ok()
 }
 
-/// Whether this process is a part of the work under this lock, or under one of its shares.
+/// Whether an enclosing `tenure run` holds this lock, or one of its shares.
 pub(crate) fn holds(key: &LockKey, now: &Inspection) -> bool {
     has_last_fencing_token(now) || has_listed_share(key, now)
 }
@@ -80,8 +81,8 @@ fn has_last_fencing_token(now: &Inspection) -> bool {
     outer.split(',').any(|one| one.parse() == Ok(fencing_token.get()))
 }
 
-/// Whether the share of the nearest outer run is among the lock's shares. Only the latest share has
-/// the last fencing token, so the others are recognised by their labels.
+/// Whether the nearest outer run holds one of the lock's shares. The server reports only the latest
+/// share's fencing token, so this compares the holders' labels and permits instead.
 fn has_listed_share(key: &LockKey, now: &Inspection) -> bool {
     let Some(shares) = &now.shares else { return false };
     let Some(token) = index_of(key).and_then(|_| token(key)) else { return false };

@@ -1,5 +1,5 @@
-//! Output that must arrive, although possibly nobody reads it. A thread writes it, so that tenure
-//! still obeys signals and time limits.
+//! Writes output that must not be dropped, although the write may block. A thread writes it, so
+//! that tenure still obeys signals and time limits.
 
 use std::{
     io,

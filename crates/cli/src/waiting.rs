@@ -31,8 +31,9 @@ pub(crate) struct WaitReporting<'a> {
     pub(crate) settings: &'a AcquireSettings,
 }
 
-/// Acquires the lock, unless a signal ends the wait. The client is then closed, which waits up to
-/// 2 s for the servers to remove the caller from their queues. A second signal ends that wait too.
+/// Acquires the lock, unless a signal ends the wait. After a signal, the client is closed, which
+/// waits up to 2 s for the servers to remove the caller from their queues. A second signal ends
+/// that wait too.
 ///
 /// # Errors
 ///
@@ -58,7 +59,8 @@ pub(crate) fn all_until_signal<T>(
     match wait_and_report(acquiring, locks, events, reporting) {
         Ok(result) => result.map_err(|error| not_acquired(locks, events, &error, reporting)),
         Err(signalled) => {
-            // If the servers do not answer, the next release skips the dead waiter.
+            // Close the client, to leave the queue. A failure does no harm, since the next release
+            // skips a dead waiter.
             _ = ready_by(None, client.clone().close(), events);
             Err(signalled)
         }
@@ -73,8 +75,8 @@ fn wait_and_report<F: Future>(
     reporting: WaitReporting<'_>,
 ) -> Result<F::Output, Failure> {
     let mut acquiring = pin!(acquiring);
-    // The reason for the wait is determined concurrently. A hung server may answer late, which must
-    // not delay the lock or a signal.
+    // Poll the report on why the wait takes long alongside the acquisition. Its requests may hang
+    // on a slow server, which must not delay the lock or a signal.
     let timer = ReportTimer::default();
     let mut report = pin!(report_waiting(locks, reporting, &timer));
     let mut is_reporting = reporting.settings.explains_wait;
@@ -115,7 +117,8 @@ fn next_event(events: &mut Events, until: Option<Moment>) -> Result<bool, Failur
     match events.next(until) {
         // As the first process of a container, tenure is the parent of all orphans.
         Some(Event::Signal(SIGCHLD)) => reap_orphans(),
-        // A candidate still watches the signals of job control after its first term.
+        // After its first term, `tenure elect` still has handlers for these signals. So suspend the
+        // process explicitly, as their default action would.
         Some(Event::Signal(signal @ (SIGTSTP | SIGTTIN | SIGTTOU))) => {
             stop(Recipients::Tool, signal);
         }
@@ -141,13 +144,14 @@ impl ReportTimer {
     }
 }
 
-/// Prints what tenure is waiting for, if requested or unexpected. Later, prints once that the state
-/// of the lock has become unknown, or that a server refuses to grant it.
+/// Prints what tenure is waiting for, with `--verbose` or if the wait has an unusual cause. Then
+/// checks periodically, and prints once if the lock's state becomes unknown, or a server refuses to
+/// grant it.
 async fn report_waiting(locks: &[Lock], reporting: WaitReporting<'_>, timer: &ReportTimer) {
     let WaitReporting { key, server, settings } = reporting;
     timer.pause(NOTICE).await;
-    // With `--verbose`, name the holder only if a single lock is wanted. Of several locks, this
-    // process may itself hold some.
+    // With `--verbose`, name the holder only if a single lock is wanted. With several locks, the
+    // holder of some may be this process itself.
     let names_holder = settings.verbose && locks.len() == 1;
     if settings.verbose && !names_holder {
         print_message(&format!("waiting for the lock {key}"));
@@ -166,7 +170,8 @@ async fn report_waiting(locks: &[Lock], reporting: WaitReporting<'_>, timer: &Re
     if settings.verbose {
         nodes.iter().flat_map(shortcomings).for_each(|words| print_message(&words));
     }
-    // A store has no outages, and the checks of hundreds of waiters would keep it busy.
+    // Skip the periodic checks for an embedded store. It has no outages, and the checks of hundreds
+    // of waiters would keep it busy.
     if server.has_store() {
         return;
     }
@@ -175,8 +180,8 @@ async fn report_waiting(locks: &[Lock], reporting: WaitReporting<'_>, timer: &Re
         timer.pause(CHECK_INTERVAL).await;
         match lock.inspect().await {
             Err(error) => return print_outage(key, &error),
-            // A server that refuses writes still answers inspections, so only a trial shows why
-            // the wait for a free lock goes on.
+            // The lock is free, yet the wait goes on. The server may be refusing writes, which an
+            // inspection does not show, so make one trial acquisition.
             Ok(now) if now.held.is_none() && !was_tried => {
                 was_tried = true;
                 if let Some(error) = refusal(lock).await {
@@ -188,7 +193,8 @@ async fn report_waiting(locks: &[Lock], reporting: WaitReporting<'_>, timer: &Re
     }
 }
 
-/// Why a server does not grant the lock, unless it will do so by itself later.
+/// Tries the lock at each server, and returns the first error. Ignores servers that will grant
+/// locks again by themselves after a known time.
 async fn refusal(lock: &Lock) -> Option<NodeError> {
     let reports = lock.try_nodes().await.ok()?;
     let mut errors = reports.into_iter().filter_map(|report| report.trouble);
@@ -217,7 +223,7 @@ pub(crate) fn print_holder(lock: &Lock, now: Option<&Inspection>, verbose: bool)
     let holder = holder.map_or_else(String::new, |holder| format!(", which is held by {holder}"));
     let own = match now {
         _ if !nested => "",
-        // The wait may still end, since the release of another share may make room.
+        // Say only "may wait for itself", since the release of another share can still make room.
         Some(Inspection { shares: Some(_), .. }) => {
             "; this process runs under a reader or permit holder of it, so it may wait for itself"
         }
@@ -277,7 +283,8 @@ fn not_acquired(
     }
 }
 
-/// Whether a share may have been refused although there is room for it.
+/// Whether shares hold the lock while others are queued. A new share must not pass the queue, so it
+/// may have been refused although there is room.
 fn has_queue_behind_shares(now: &Inspection) -> bool {
     now.shares.is_some() && !now.waiters.is_empty()
 }
@@ -287,8 +294,8 @@ async fn held(lock: &Lock) -> Option<Inspection> {
     lock.inspect().await.ok()
 }
 
-/// Why a server of a quorum would not grant the lock now. Always reported for a server that grants
-/// no locks yet, since a wait for a free lock would otherwise be surprising.
+/// Returns why a server of a quorum would not grant the lock now. Without `--verbose`, only a
+/// restart or a clock step is reported, since a wait for a free lock would otherwise be surprising.
 fn trouble(nodes: &[NodeReport], reporting: WaitReporting<'_>) -> Option<String> {
     use NodeErrorKind as Kind;
     if nodes.len() < 2 {

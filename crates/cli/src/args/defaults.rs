@@ -70,8 +70,8 @@ impl Defaults {
                     return Err(Failure::new(exit::USAGE, format!("{name} is not valid UTF-8")));
                 }
             };
-            // Empty variables are ignored, except `TENURE_PREFIX`. An outer `tenure run` without a
-            // prefix passes that variable on empty, which overrides the prefix in a file.
+            // Ignore empty variables, except `TENURE_PREFIX`. An outer `tenure run` whose prefix is
+            // turned off passes that variable on empty, so that it overrides the prefix in a file.
             if !value.is_empty() || option == "prefix" {
                 let option = option.to_owned();
                 let values = vec![value];
@@ -143,7 +143,7 @@ impl Defaults {
     ///
     /// # Errors
     ///
-    /// A [`Failure`] if one of them cannot have a default.
+    /// A [`Failure`] if one of these options cannot have a default.
     pub(super) fn without(&self, options: &[&str]) -> Result<Self, Failure> {
         let all = || OPTIONS.into_iter().chain(["password-file"]);
         if let Some(name) = options.iter().find(|name| !all().any(|option| option == **name)) {
@@ -166,8 +166,7 @@ impl Defaults {
         tenure
     }
 
-    /// Returns the file or variable from which the value that clap refused came, if that value was
-    /// a default.
+    /// If clap refused a default value, returns the file or variable that the value came from.
     pub(super) fn source_of(&self, error: &clap::Error) -> Option<&str> {
         let Some(ContextValue::String(option)) = error.get(ContextKind::InvalidArg) else {
             return None;
@@ -197,8 +196,8 @@ impl OptionDefault {
     fn is_for(&self, verb: &str) -> bool {
         match &self.verb {
             Some(own) => own == verb,
-            // A general default for `--wait` does not apply to `once`, since crontabs rely on that
-            // command giving up immediately.
+            // `once` ignores a default for `--wait` that is meant for all subcommands, since
+            // crontabs rely on `once` giving up immediately.
             None => !(verb == "once" && self.option == "wait"),
         }
     }

@@ -16,7 +16,7 @@ use crate::{exit, failure::Failure};
 #[derive(Debug)]
 pub(crate) struct LeaderArgs {
     pub(crate) lock: LockArgs,
-    /// Whether to print each change, without an end.
+    /// Whether to keep running, and print each change of leader.
     pub(crate) follows: bool,
     pub(crate) json: bool,
 }
@@ -34,7 +34,8 @@ impl LeaderArgs {
 /// Reads the parser's result for a command line of `tenure elect`.
 pub(super) fn read_elect(matches: &ArgMatches, line: &[OsString]) -> Result<RunArgs, Failure> {
     let mut wanted = RunArgs::waiting(matches, line, Wait::Forever)?;
-    // Only a wait with a limit outlasts a server that was never reached, as at boot.
+    // Use the longest limit instead of `Wait::Forever`, which fails at once if no server was ever
+    // reached. A candidate must also wait for a server that is not up yet, as at boot.
     wanted.acquire.wait = Wait::Within(Duration::MAX);
     let candidate = CandidateArgs { value: matches.get_one("value").cloned() };
     Ok(RunArgs { candidate: Some(candidate), ..wanted })

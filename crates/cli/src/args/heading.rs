@@ -1,5 +1,5 @@
-//! The headings of the options in the help. A command shows them in the order of their first
-//! options.
+//! The headings under which the help groups the options. A command's help orders the headings by
+//! the first option of each.
 
 pub(super) const SERVERS: &str = "Servers";
 pub(super) const LOCK: &str = "Lock";

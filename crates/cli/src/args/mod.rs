@@ -90,7 +90,8 @@ pub(crate) enum CommandLine {
     Init(InitArgs),
     /// The help or the version, to be printed.
     Text(String),
-    /// There are no arguments. That is bad usage, and this summary of the commands answers it.
+    /// No arguments were given, which is a usage error. The text is the summary of the commands to
+    /// print.
     Empty(String),
 }
 
@@ -106,7 +107,7 @@ pub(crate) fn parse(line: impl IntoIterator<Item = OsString>) -> Result<CommandL
     }
     match Defaults::read() {
         Ok(defaults) => parse_with(&defaults, &line),
-        // Help is available whatever the configuration contains.
+        // The configuration is faulty. Parse without it, so that a request for help still works.
         Err(failure) => match parse_with(&Defaults::default(), &line) {
             Ok(CommandLine::Text(text)) => Ok(CommandLine::Text(text)),
             _ => Err(failure),

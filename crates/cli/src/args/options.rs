@@ -64,7 +64,8 @@ pub(super) fn servers() -> [Arg; 3] {
     [server, file, local]
 }
 
-/// Adds `--no-default` to a command that has a server, and so options with defaults.
+/// Adds `--no-default` to a command that has `--server`. Only such commands have options with
+/// configurable defaults.
 pub(super) fn with_no_default(command: Command) -> Command {
     if command.get_arguments().all(|arg| arg.get_id() != "server") {
         return command;
@@ -116,8 +117,9 @@ impl ServerArgs {
         self.parts().any(|part| part == "local:" || part.starts_with("file://"))
     }
 
-    /// Splits the list into addresses, and the further hosts of a cluster or of sentinels. The
-    /// parts are unquoted and in lower case, which is how the library reads a scheme.
+    /// Splits the list at commas and whitespace, so each part is an address, or a further host of a
+    /// cluster or sentinel address. The parts are unquoted and in lower case, as the library reads
+    /// a scheme.
     pub(crate) fn parts(&self) -> impl Iterator<Item = String> {
         let parts = self.addresses.split(|c: char| c == ',' || c.is_whitespace());
         parts.map(|part| part.trim_matches(['"', '\'']).to_ascii_lowercase())
@@ -128,7 +130,7 @@ impl ServerArgs {
 ///
 /// # Errors
 ///
-/// A [`Failure`] that says both ways to name one.
+/// A [`Failure`] if no server is given, or a variable is not valid UTF-8.
 pub(super) fn server(matches: &ArgMatches) -> Result<ServerArgs, Failure> {
     let of_environment = |name: &str| match env::var_os(name).map(OsString::into_string) {
         None => Ok(String::new()),
@@ -161,7 +163,7 @@ pub(super) fn server(matches: &ArgMatches) -> Result<ServerArgs, Failure> {
 const BOTH_WAYS: &str = "give --server URL or set TENURE_SERVERS=URL, such as \
                          redis://127.0.0.1:6379, or give --local to lock on this host alone";
 
-/// Explains why the variable of other clients is not a default.
+/// Explains why tenure does not use `REDIS_URL`, which other clients read.
 const NOT_REDIS_URL: &str = "REDIS_URL is not used, since it often names a cache that evicts keys, \
                              and so locks; if yours does not, set TENURE_SERVERS=\"$REDIS_URL\"";
 

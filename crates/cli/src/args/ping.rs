@@ -17,7 +17,7 @@ use crate::{exit, failure::Failure};
 pub(crate) struct PingArgs {
     /// The addresses of the servers.
     pub(crate) server: ServerArgs,
-    /// The key to try, if not the command's own.
+    /// The key of the lock to try, or `None` for the command's default key.
     pub(crate) key: Option<OsString>,
     /// The key prefix, which applies only to a key that the user gives.
     pub(crate) prefix: Prefix,
@@ -39,7 +39,7 @@ impl PingArgs {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct WaitForAll {
     pub(crate) limit: Duration,
-    /// The TTL for which the servers must grant locks, from `--max-ttl`.
+    /// The value of `--max-ttl`. The wait lasts until the servers grant locks with a TTL this long.
     pub(crate) max_ttl: Option<Duration>,
 }
 

@@ -7,7 +7,8 @@ use clap::{Arg, ArgMatches, parser::ValueSource};
 use super::{heading, options};
 use crate::{failure::quoted, messages::print_message};
 
-/// The prefix of the keys. `None` if nothing mentions one, and empty if it is turned off.
+/// The prefix of the keys. It is `None` if no option, variable or file sets one, and empty if it is
+/// turned off.
 #[derive(Clone, Debug)]
 pub(crate) struct Prefix(Option<String>);
 
@@ -43,7 +44,7 @@ impl Prefix {
 
 /// Warns if `TENURE_PREFIX` seems to contain leftovers of an env file's syntax, such as quotes or a
 /// comment: shells, systemd and Docker parse such a file differently. The prefix is still used
-/// unchanged, since earlier releases do that and would otherwise lock a different key.
+/// unchanged, so that this version of tenure locks the same key as earlier ones.
 fn warn_of_remains() {
     let prefix = env::var(Prefix::VARIABLE).unwrap_or_default();
     let is_remains = |letter: char| letter.is_whitespace() || ['"', '\''].contains(&letter);

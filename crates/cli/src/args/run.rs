@@ -45,7 +45,7 @@ pub(crate) struct RunArgs {
     pub(crate) min_hold: Option<Duration>,
     /// Whether to hold the lock until all processes of the command have ended.
     pub(crate) waits_for_group: bool,
-    /// Whether forwarded signals go to the command alone, and not to its group.
+    /// Whether forwarded signals go to the command alone, and not to its process group.
     pub(crate) is_single_child: bool,
     /// The program that runs the strings of `-c` and `--on-lost`.
     pub(crate) shell: OsString,
@@ -56,7 +56,7 @@ pub(crate) struct RunArgs {
     /// Whether `kill_after` comes from an option or a configured default. Otherwise it is derived
     /// from the TTL.
     pub(super) has_own_kill_after: bool,
-    /// Whether the command line gives the TTL, and not a default.
+    /// Whether `--ttl` was given on the command line. A configured default does not count.
     pub(super) has_own_ttl: bool,
     /// Warnings about questionable options.
     pub(crate) warnings: Vec<String>,
@@ -114,12 +114,13 @@ pub(crate) enum ReportTarget {
     Descriptor(i32),
 }
 
-/// Folders with a process's own descriptors.
+/// The directories in which a process finds its own file descriptors.
 const DESCRIPTORS: [&str; 2] = ["/dev/fd/", "/proc/self/fd/"];
 
 impl ReportTarget {
-    /// Parses the option. A number is a descriptor, as are the names of the standard outputs: if
-    /// these lead to a log, opening it by name would truncate it. Anything else is a file.
+    /// Parses the value of `--report`. A number, `/dev/stdout`, `/dev/stderr` and paths such as
+    /// `/dev/fd/3` mean an inherited descriptor: if that leads to a log file, opening it by name
+    /// would truncate the log. Anything else is a file.
     pub(crate) fn read(text: &OsStr) -> Self {
         let number = match text.to_str() {
             Some("/dev/stdout") => Some(1),
@@ -165,8 +166,8 @@ impl RunArgs {
     }
 
     /// Returns the timing for a re-entrant run, inside an outer run that has the TTL `outer_ttl`.
-    /// Only a `--ttl` on the command line may exceed `outer_ttl`, since each renewal would raise
-    /// the key's TTL, and so the wait of others after a crash.
+    /// The TTL is capped at `outer_ttl`, unless `--ttl` is on the command line. With a longer TTL,
+    /// each renewal would raise the key's TTL, and others would wait longer after a crash.
     pub(crate) fn timing_under(&self, outer_ttl: Duration) -> Timing {
         if self.has_own_ttl || self.acquire.ttl <= outer_ttl {
             return self.timing();
@@ -187,8 +188,9 @@ impl RunArgs {
         wait: Wait,
     ) -> Result<Self, Failure> {
         let words = matches.get_many::<OsString>("words").unwrap_or_default();
-        // Everything after the first word is taken as it is, so the words are the end of the
-        // command line.
+        // Find the argument just before the positional words, to see whether it is `--`. The words
+        // are always the end of the command line, since no option is parsed after the first of
+        // them.
         let before = line.len().checked_sub(words.len() + 1).and_then(|at| line.get(at));
         let mut words = words.cloned().peekable();
         let is_option = |word: &OsString| word.as_encoded_bytes().starts_with(b"-");
@@ -280,7 +282,7 @@ fn check(key: &OsStr, program: &OsStr) -> Result<(), Failure> {
         .hint(EXAMPLE))
 }
 
-/// What editors and typing mistakes make of `--`.
+/// Mistyped forms of `--`, including the dashes that text editors substitute for it.
 const DASHES: [&str; 6] = ["-", "---", "\u{2013}", "\u{2014}", "\u{2212}", "\u{2212}\u{2212}"];
 
 /// An example for error messages.
@@ -315,9 +317,9 @@ fn default_grace(ttl: Duration) -> Duration {
     (ttl / 4).min(MAX_GRACE)
 }
 
-/// Returns the longest grace period that this TTL permits. SIGTERM is sent that long before the
-/// kill, and must come after the reply to the first renewal. Otherwise every command would be
-/// ended.
+/// Returns the longest grace period between SIGTERM and SIGKILL that this TTL permits. SIGTERM is
+/// due that long before the kill, unless a renewal postpones both. So the reply to the first
+/// renewal must have time to arrive, or every command would get SIGTERM.
 fn longest_grace(ttl: Duration) -> Duration {
     let answer = (validity(ttl) / 6).max(MIN_ANSWER);
     left_at_renewal(ttl).saturating_sub(answer)

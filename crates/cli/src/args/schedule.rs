@@ -53,8 +53,8 @@ pub(super) fn period(calendar: &Calendar, matches: &ArgMatches) -> Result<Period
         let one = former(expression).map_err(|error| refused("--was", expression, &error));
         period = period.was(one.map_err(|failure| failure.hint("the value is from --was"))?);
     }
-    // Several `--was` options may also be the lines of a single schedule, unless they have
-    // different zones.
+    // Several `--was` options may be the crontab lines of one former schedule, so also add them
+    // combined. Combining fails, and is skipped, if they have different zones.
     if expressions.len() > 1
         && let Ok(together) = former(&expressions.join("; "))
     {
@@ -86,7 +86,8 @@ fn length_after_every(expression: &str) -> Option<&str> {
 
 fn refused(option: &str, expression: &str, error: &ConfigError) -> Failure {
     let failure = failure::of_config(error);
-    // Without quotes, the shell leaves only the first field to the option.
+    // A single field suggests missing quotes: the shell then passes only the expression's first
+    // field as the option's value.
     if !expression.starts_with('@') && expression.split_whitespace().count() == 1 {
         return failure
             .hint(&format!("put the whole expression in quotes, as in {option} '30 7 * * *'"));

@@ -118,7 +118,8 @@ pub(crate) struct InitArgs {
     /// The addresses of the servers.
     pub(crate) server: ServerArgs,
     pub(crate) max_ttl: Duration,
-    /// Whether to open servers that have a marker, too.
+    /// Whether `--reopen` was given, which also lets servers that already have a marker grant locks
+    /// at once.
     pub(crate) reopen: bool,
     /// Whether to print JSON.
     pub(crate) json: bool,

@@ -37,7 +37,8 @@ impl Selection {
         options.pattern(pattern.as_encoded_bytes()).other_libraries(self.finds_foreign)
     }
 
-    /// The key as other commands take it with the same prefix; `None` if it has another prefix.
+    /// Returns the key without the prefix, as the user would pass it to other commands. Returns
+    /// `None` if the key does not begin with the prefix.
     pub(crate) fn name_of<'a>(&self, key: &'a LockKey) -> Option<&'a [u8]> {
         key.as_bytes().strip_prefix(self.prefix.as_str().as_bytes())
     }

@@ -28,8 +28,8 @@ pub(crate) struct AcquireSettings {
     pub(crate) busy: u8,
     /// Whether to report progress on standard error.
     pub(crate) verbose: bool,
-    /// Whether to say why a wait takes long. A single try does not wait, and a quiet call that may
-    /// give up must print nothing.
+    /// Whether to print why a wait takes long. It is off for a single try without `--verbose`, and
+    /// for a limited wait with `--quiet`, which must be able to give up silently.
     pub(crate) explains_wait: bool,
 }
 

@@ -1,7 +1,7 @@
-//! Stops all descendants of the `tenure` process, so that none works while the lease is not
+//! Suspends all descendants of the `tenure` process, so that none works while the lease is not
 //! renewed.
 //!
-//! Ctrl-Z alone misses the processes that ignore it, and those in other groups.
+//! Ctrl-Z alone misses the processes that ignore it, and those in other process groups.
 
 use std::{collections::HashSet, thread, time::Duration};
 
@@ -13,15 +13,16 @@ use crate::system::{Moment, ProcessInfo, descendants};
 /// The result of [`Child::freeze`].
 #[derive(Debug)]
 pub(crate) struct Frozen {
-    /// The processes that were stopped outside of the command's group, parents first.
+    /// The suspended processes outside of the command's process group, parents first.
     outside_group: Vec<ProcessInfo>,
     /// Whether no descendant is left running.
     pub(crate) is_complete: bool,
 }
 
 impl Child {
-    /// Stops the command and all its descendants. The command's group has already received a stop
-    /// signal, and gets `grace` to obey it, since an editor first restores the screen.
+    /// Suspends the command and all its descendants with SIGSTOP. The command's process group has
+    /// already received a stop signal, and first gets `grace` to obey it, since an editor must
+    /// restore the screen.
     pub(crate) fn freeze(&self, grace: Duration) -> Frozen {
         let group = self.pid.as_raw_nonzero().get();
         let running = || descendants(&self.strangers).into_iter().filter(|one| !one.is_stopped);
@@ -57,11 +58,12 @@ impl Child {
 }
 
 impl Frozen {
-    /// Continues the processes outside of the command's group. Children go first, so that no shell
-    /// among them finds its job stopped.
+    /// Sends SIGCONT to the suspended processes outside of the command's process group. Children go
+    /// first, so that a resumed shell does not find its job still suspended.
     pub(crate) fn thaw(self) {
         for process in self.outside_group.iter().rev() {
-            // The process has accepted SIGSTOP, so it accepts SIGCONT too.
+            // Ignore the result: tenure was allowed to send this process SIGSTOP, so it may send
+            // SIGCONT too.
             _ = process.signal(Signal::CONT);
         }
     }

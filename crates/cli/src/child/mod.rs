@@ -48,8 +48,8 @@ pub(crate) struct Child {
     /// The helper process that detects Ctrl-C. It is in the command's group while that group owns
     /// the terminal.
     witness: RefCell<Option<process::Child>>,
-    /// How often a witness process has seen Ctrl-C. While the command runs, only the first Ctrl-C
-    /// counts.
+    /// How often the `witness` helper has seen Ctrl-C. All presses while the command runs count as
+    /// one.
     ctrl_c_count: Cell<u32>,
 }
 
@@ -163,7 +163,8 @@ impl Child {
             return;
         }
         let mut sent = kill_process_group(self.pid, signal);
-        // Checked after signalling the group, in case the command leaves it just now.
+        // Signal the command directly if it has left its process group. This is checked after
+        // signalling the group, so that a command that leaves at this moment is not missed.
         if self.end.get().is_none() && group_of(Some(self.pid)) != Some(self.pid) {
             sent = kill_process(self.pid, signal);
         }
@@ -180,14 +181,15 @@ impl Child {
         }
     }
 
-    /// Forwards a signal to the command's group. Once the command has ended, the signal also goes
-    /// to the groups of the processes that it left behind, since only their exit can still end the
-    /// wait.
+    /// Forwards a signal to the command's process group. Once the command has ended, the signal
+    /// also goes to the process groups of the orphans that it left behind, since tenure is then
+    /// waiting for those to exit.
     pub(crate) fn forward(&self, number: i32) {
         if self.end.get().is_none() {
             match number {
                 _ if !self.shares_group => self.signal(number),
-                // The terminal sends these to the whole group.
+                // The command shares tenure's process group, and the terminal sends these signals
+                // to that whole group. So do not send them a second time.
                 libc::SIGINT | libc::SIGQUIT | libc::SIGTSTP | libc::SIGTTIN | libc::SIGTTOU => {}
                 _ => _ = self.signal_all(number),
             }
@@ -223,8 +225,8 @@ impl Child {
 
     /// Kills the command and all its descendants, including those that they start in the meantime.
     pub(crate) fn kill_all(&self) -> Survivors {
-        // A process that starts another and ends may disappear from one list before it is killed,
-        // but hardly from many lists in a row.
+        // Kill in repeated passes. A process may fork and exit between the listing and the signal,
+        // but its children will hardly escape many passes in a row.
         for _ in 0..MAX_ROUNDS {
             let refusing = self.signal_all(libc::SIGKILL);
             self.reap();
@@ -258,17 +260,18 @@ impl Child {
 
     /// Whether descendants remain after the command was reaped.
     pub(crate) fn has_left_others(&self) -> bool {
-        // If processes cannot be listed, only the group can be checked.
+        // Also check the process group, which works even on systems that cannot list processes.
         !self.others().is_empty() || self.has_group()
     }
 
-    /// Whether this is the group of the command, or of one of its descendants.
+    /// Whether `group` is the process group of the command, or of one of its descendants.
     fn includes(&self, group: Pid) -> bool {
         group == self.pid
             || self.others().iter().any(|one| one.group == group.as_raw_nonzero().get())
     }
 
-    /// Whether a process of the command's group is stopped, while the command itself is not.
+    /// Whether a process in the command's process group is suspended, while the command itself is
+    /// not.
     pub(crate) fn has_stopped_member(&self) -> bool {
         self.group_members().iter().any(|one| one.is_stopped)
             && ProcessInfo::find(self.pid).is_none_or(|command| !command.is_stopped)
@@ -330,7 +333,8 @@ impl Child {
                 Ok(None) | Err(_) => break,
             }
         }
-        // The Ctrl-C witness must not keep the group alive as its only member.
+        // End the helper that detects Ctrl-C once it is the last member of the command's process
+        // group, or the group would never become empty.
         if self.has_ended() && self.witness_pid().is_some() && self.group_members().is_empty() {
             self.dismiss_witness();
         }

@@ -42,7 +42,8 @@ impl Child {
         }
     }
 
-    /// Signals the command's group, and those of `processes` whose group has an orphan.
+    /// Signals the command's process group. Also signals each of `processes` whose process group
+    /// contains an orphan that tenure has adopted.
     pub(crate) fn signal_orphaned_groups(&self, processes: &[ProcessInfo], number: i32) {
         self.signal(number);
         for process in in_orphaned_groups(processes, getpid(), self.pid) {
@@ -65,7 +66,8 @@ impl Remaining {
         self.workers.iter().filter(move |one| is_leader(one) && one.parent == Some(self.tool))
     }
 
-    /// The workers' groups whose leader has ended, except for the command's.
+    /// Returns the process groups of `workers` whose leader has ended, except for the command's
+    /// group.
     pub(crate) fn leaderless_groups(&self) -> BTreeSet<i32> {
         let mut groups: BTreeSet<_> = self.workers.iter().map(|one| one.group).collect();
         for pid in self.workers.iter().map(|one| one.pid).chain([self.command]) {
@@ -78,7 +80,8 @@ impl Remaining {
         self.workers.iter().filter(move |one| one.group == group)
     }
 
-    /// The workers outside of the command's group whose group has an orphan.
+    /// Returns the `workers` whose process group contains an orphan that tenure has adopted. The
+    /// command's own group is left out.
     pub(crate) fn in_orphaned_groups(&self) -> Vec<&ProcessInfo> {
         in_orphaned_groups(&self.workers, self.tool, self.command)
     }

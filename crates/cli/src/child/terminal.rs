@@ -5,8 +5,9 @@
 //! of a shell. In the end tenure takes the terminal back, since the shell that started it expects
 //! that.
 //!
-//! Tenure's own group may need the terminal too, for a pager. The kernel sends SIGTTIN or SIGTTOU
-//! to a group that uses the terminal without owning it, and tenure then moves the terminal there.
+//! Tenure's own process group may need the terminal too, as when its output is piped to a pager.
+//! The kernel sends SIGTTIN or SIGTTOU to a group that uses the terminal without owning it, and
+//! tenure then gives the terminal to that group.
 
 use std::{
     cell::{Cell, RefCell},
@@ -60,7 +61,9 @@ impl Terminal {
         // This succeeds only for the controlling terminal.
         let is_input = tcgetpgrp(stdin()).is_ok();
         let modes = tcgetattr(&tty).ok();
-        // A command that inherits these as ignored, as in `$(…)`, cannot ask for the terminal.
+        // A command asks for the terminal by being stopped when it reads. That does not work if it
+        // inherits these signals as ignored, as in `$(…)`, so the terminal is then not kept back
+        // for a pager.
         let can_ask = !is_ignored(libc::SIGTTIN) && !is_ignored(libc::SIGTSTP);
         let may_have_pager = can_ask && writes_to_pipe();
         let mut interrupts = None;
@@ -97,16 +100,18 @@ impl Terminal {
 
     /// Decides whether the command gets the terminal at its start, and records the answer.
     ///
-    /// In a pipeline it does not, since another command may be reading the terminal. If the command
-    /// reads it nevertheless, it is stopped and then gets the terminal.
+    /// In a pipeline the command does not get it, since another program, such as a pager, may be
+    /// reading the terminal. If the command reads it anyway, the kernel stops the command, and
+    /// tenure then hands it over.
     pub(super) fn is_to_be_handed_over(&self) -> bool {
         let handed_over = self.is_for_command.get() && self.is_ours();
         self.handed_over.set(handed_over);
         handed_over
     }
 
-    /// Whether Ctrl-Z stops tenure, too. It does not if tenure was started with that signal
-    /// ignored, or shares its group with the command, which Ctrl-Z then stops by itself.
+    /// Whether tenure should suspend itself on Ctrl-Z. It should not if it was started with SIGTSTP
+    /// ignored. Nor should it if it shares its process group with the command, which then gets
+    /// Ctrl-Z directly.
     pub(crate) fn has_job_control(&self) -> bool {
         !self.is_shared() && !is_ignored(libc::SIGTSTP)
     }
@@ -126,15 +131,16 @@ impl Terminal {
         handed_over
     }
 
-    /// Watches for the next Ctrl-C, if the group of a command that has ended still owns the terminal.
+    /// Restarts the helper that detects Ctrl-C after the command has ended, if the command's
+    /// process group still has members and owns the terminal.
     pub(crate) fn keep_watching(&self, child: &Child) {
         if self.handed_over.get() && !child.group_members().is_empty() {
             child.start_witness();
         }
     }
 
-    /// Whether the command lacks the terminal although it is the standard input, because tenure's
-    /// own group owns it.
+    /// Whether the terminal is the command's standard input, but is owned by tenure's process group
+    /// instead of the command's.
     pub(crate) fn is_withheld(&self) -> bool {
         self.is_input && self.is_ours()
     }
@@ -147,7 +153,8 @@ impl Terminal {
         }
     }
 
-    /// Takes the terminal back from a command that has not ended, if that still owns it.
+    /// Takes the terminal back from a running command, if the process group of the command or of a
+    /// descendant still owns it.
     pub(crate) fn take_back_from(&self, child: &Child) {
         if self.owner().is_some_and(|owner| child.includes(owner)) {
             self.take_back();
@@ -155,8 +162,8 @@ impl Terminal {
         self.handed_over.set(false);
     }
 
-    /// Gives the terminal to a process of the job that was stopped for using it. Returns whether
-    /// the job can go on.
+    /// Gives the terminal to tenure's own process group (the shell's job), after a member such as a
+    /// pager was stopped for using it. Returns whether the job can go on.
     ///
     /// The job cannot go on if it is in the background. Nor can it if tenure's parent is part of
     /// the job: the parent was stopped too, so the shell is about to take the terminal.
@@ -177,7 +184,8 @@ impl Terminal {
     /// Returns who must still be sent SIGINT, if Ctrl-C was typed while the command ran. A
     /// surrounding script or loop ends only if it gets the signal, and sees tenure die of it.
     ///
-    /// `only_command` says that the command's group has got a Ctrl-C as the terminal's owner.
+    /// `only_command` says that a Ctrl-C went to the command's process group alone, because that
+    /// group owned the terminal.
     pub(crate) fn missed_by_ctrl_c(
         &self,
         end: CommandEnd,
@@ -215,8 +223,9 @@ impl Terminal {
         if !self.handed_over.replace(false) {
             return;
         }
-        // A shell takes the terminal when its job is stopped. A shell outside of this PID namespace
-        // has no group id here.
+        // Leave the terminal with the shell (the parent or the session leader), which takes it when
+        // its job is stopped. An owner without a group id is a shell outside of this PID namespace,
+        // so leave it there too.
         let starters = [getppid(), session_leader()].map(|process| group_of(Some(process?)));
         if let (Some(own_group), Some(owner)) = (self.own_group, self.owner())
             && !starters.contains(&Some(owner))
@@ -241,7 +250,8 @@ impl Terminal {
             // Fails if the terminal is gone.
             _ = tcsetattr(&self.tty, OptionalActions::Drain, modes);
         }
-        // A pager may have asked for the terminal just as the command ended.
+        // A pager may have been stopped for using the terminal just as the command ended, so send
+        // SIGCONT to tenure's process group.
         if had_it && writes_to_pipe() {
             self.continue_job();
         }

@@ -1,8 +1,8 @@
-//! Notices a Ctrl-C that only the command's group gets.
+//! Detects a Ctrl-C that reaches only the command's process group, and not tenure.
 //!
-//! The terminal sends SIGINT to the group that owns it. If the command catches the signal, its exit
-//! status does not show that. So an idle copy of tenure, the *witness*, joins the group, and asks
-//! the kernel who has sent each SIGINT: `timeout` and other programs signal that group too.
+//! The terminal sends SIGINT to the process group that owns it. If the command catches the signal,
+//! its exit status does not show that. So an idle copy of tenure, the *witness*, joins the group.
+//! It checks the sender of each SIGINT, since `timeout` and other programs signal that group too.
 
 use std::{
     io,
@@ -38,7 +38,8 @@ fn is_ctrl_c(signal: libc::siginfo_t) -> bool {
 pub(crate) fn watch() -> ExitCode {
     let Ok(mut interrupts) = Interrupts::new([libc::SIGINT]) else { return ExitCode::FAILURE };
     let handle = interrupts.handle();
-    // This thread keeps all signals blocked, so no handler is still running at the last check.
+    // Wait for the end of the input in a thread that keeps all signals blocked. The SIGINT handler
+    // thus runs only on the main thread, and has finished before the final check below.
     let reader = thread::Builder::new().spawn(move || {
         _ = io::copy(&mut io::stdin(), &mut io::sink());
         handle.close();

@@ -1,6 +1,7 @@
 //! The JSON that the page gets.
 //!
-//! It names holders by their labels only: the value of another library's lock is its token.
+//! Holders appear only by their labels. The value of another library's lock is never sent, since it
+//! is that holder's secret token.
 
 use std::time::Instant;
 

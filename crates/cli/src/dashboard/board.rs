@@ -83,7 +83,8 @@ impl SharedBoard {
         self.change_demand(|demand| demand.scan.wanted = Some(began));
         let scan = self.until(|demand| demand.scan.was_tried_since(began));
         _ = timeout_at((began + SCRAPE_WAIT / 2).into(), scan).await;
-        // The round reads the locks that the scan has not reached, or that are gone.
+        // Then ask for a round, which rereads the known locks. It covers those that the scan has
+        // not reached, or that no longer exist.
         let scanned = Instant::now();
         self.change_demand(|demand| demand.round.wanted = Some(scanned));
         let round = self.until(|demand| demand.round.was_tried_since(scanned));
@@ -111,7 +112,7 @@ pub(super) struct Board {
     /// The last complete search for new locks.
     scan: Option<Scan>,
     scan_error: Option<String>,
-    /// Whether the last round of samples left no lock with a known state. This is also true before
+    /// Whether no lock had a known state after the last round of samples. This is also true before
     /// the first round, and for an empty table.
     is_blind: bool,
     /// When the last outage, full or partial, began or ended.
@@ -122,7 +123,7 @@ pub(super) struct Board {
     checkup: Option<Checkup>,
 }
 
-/// One sample of each lock in the table.
+/// The timing of a round, which is one pass that samples each lock in the table.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Round {
     pub(super) began: Instant,
@@ -158,9 +159,9 @@ impl Board {
         (unread.into_iter().map(|(key, _)| key.clone()).collect(), read.is_empty())
     }
 
-    /// Returns the keys of the running jobs, which are polled between two scrapes so that their end
-    /// is seen. It returns none without a recent scrape, or while a page is open, since the rounds
-    /// then see the end.
+    /// Returns the keys of the running jobs, which are polled between two Prometheus scrapes so
+    /// that their end is seen. Returns none if there was no recent scrape, or if a page is open,
+    /// since all locks are then sampled anyway.
     pub(super) fn running_jobs(&self, now: Instant) -> Vec<LockKey> {
         let is_scraped = self.demand.scan.wanted.is_some_and(|it| now < it + MAX_SCRAPE_INTERVAL);
         if !is_scraped || self.demand.has_page() {
@@ -180,7 +181,8 @@ impl Board {
         error: Option<String>,
     ) {
         for key in keys {
-            // A scan has read it meanwhile, perhaps later than this round did.
+            // Skip a key that a scan has read since this round began, since the scan's sample may
+            // be newer.
             if self.locks.get(&key).is_some_and(|lock| lock.sample.answered > round.began) {
                 continue;
             }
@@ -208,9 +210,9 @@ impl Board {
         self.change_status(|board| board.round_error = Some(error));
     }
 
-    /// Records a lock that a scan has found. If the lock is already in the table, the sample is
-    /// ignored while a page is open, which keeps the rounds running, or if a round may already have
-    /// a newer sample.
+    /// Records a lock that a scan has found. For a lock that is already in the table, the sample is
+    /// ignored in two cases: a page is open, so the lock is sampled regularly anyway, or the stored
+    /// sample may be newer.
     pub(super) fn discover(&mut self, key: LockKey, sample: Sample) {
         let has_page = self.demand.has_page();
         match self.locks.get(&key) {
@@ -274,14 +276,14 @@ impl Board {
 
 /// The methods that pages and metrics use.
 impl Board {
-    /// Returns the samples for a page. `None` until a round that began after the page was opened
-    /// has ended, and while no lock can be read.
+    /// Returns the samples for a page. Returns `None` while no lock can be read, or if the last
+    /// round of samples began before the page was opened.
     pub(super) fn current(&self) -> Option<Current<'_>> {
         self.latest().filter(|latest| self.demand.is_of_this_visit(latest.round.began))
     }
 
-    /// The samples for a scrape, which reports their age. If a round takes longer than a scrape
-    /// can wait, they are those that the previous scrape asked for.
+    /// Returns the samples for a Prometheus scrape, which also reports their age. They may date
+    /// from the previous scrape, if reading all locks takes longer than a scrape can wait.
     pub(super) fn recent(&self, now: Instant) -> Option<Current<'_>> {
         self.latest().filter(|latest| now < latest.round.ended + MAX_SCRAPE_INTERVAL)
     }
@@ -329,7 +331,8 @@ impl Board {
         self.is_truncated
     }
 
-    /// The history of the lock with this name, which stays true in an outage.
+    /// Returns the history of the lock with this name. Unlike the current samples, it is available
+    /// during an outage.
     pub(super) fn timeline(&self, name: &[u8]) -> Option<&Timeline> {
         self.named(name).map(|lock| &lock.timeline)
     }

@@ -59,14 +59,17 @@ pub(super) fn capacity() -> usize {
 /// The most connections that are served at a time. An open page uses three.
 const MAX_CONNECTIONS: usize = 256;
 
-/// The timeout for reading the headers of each request, counted from the previous answer. A page
-/// asks twice a second, and Prometheus connects again.
+/// The timeout for reading the headers of each request, counted from the previous answer. It does
+/// not affect an open page, which asks twice a second. Prometheus just reconnects for its next
+/// scrape.
 const MAX_SILENCE: Duration = Duration::from_secs(5);
 
-/// hyper has no time limit for a client that does not read, so each connection ends at this age.
+/// The age at which each connection is closed, since hyper has no time limit for a client that does
+/// not read.
 const MAX_AGE: Duration = Duration::from_secs(20);
 
-/// The time for an answer that is under way at [`MAX_AGE`]: the default time limit of Prometheus.
+/// The extra time for an answer that is still under way at [`MAX_AGE`]. It equals the default
+/// scrape timeout of Prometheus.
 const LAST_ANSWER: Duration = Duration::from_secs(10);
 
 #[cfg(test)]

@@ -55,9 +55,9 @@ impl Demand {
         self.page_open_since(Instant::now()).is_some()
     }
 
-    /// Whether a scan or round that began at this time may be shown on a page, which requires that
-    /// it began during the latest visit. After an earlier one, the sampler may have been idle for
-    /// any length of time.
+    /// Whether a pass over the locks that began at this time is fresh enough for a page. It must
+    /// have begun during the latest visit, since the sampler may have been idle for any length of
+    /// time before that.
     pub(super) fn is_of_this_visit(&self, began: Instant) -> bool {
         self.visit.is_some_and(|visit| began >= visit.began)
     }

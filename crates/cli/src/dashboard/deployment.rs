@@ -18,8 +18,9 @@ impl Deployment {
         self.0.get().map(String::as_str)
     }
 
-    /// Takes the addresses from the library's reports, which have no user and no password, and
-    /// also name the servers that do not answer.
+    /// Sets the name to the servers' addresses, unless there is a name already. They come from the
+    /// library's node reports, which omit users and passwords, and include servers that do not
+    /// answer.
     pub(super) async fn learn_name(&self, client: &Client) {
         if self.name().is_some() {
             return;

@@ -9,7 +9,7 @@ use crate::{
     judgement::{Job, Judgement},
 };
 
-/// An election, as of the last sample that knew its lock.
+/// The state of an election, as of the last sample in which its lock's state was known.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Election {
     pub(super) has_leader: bool,
@@ -40,8 +40,9 @@ impl Election {
         if retirement.is_some_and(|run| Some(run.fencing_token) > before.term) {
             return None;
         }
-        // In a known election, any holder that is not cooling down counts as the leader, since
-        // candidates before 0.1.2 do not mark their lock token.
+        // In a known election, treat any holder as the leader, since candidates of tenure before
+        // 0.1.2 do not mark their lock token. The exception is a released lock that only waits out
+        // its minimum hold.
         if lock.held.as_ref().is_some_and(|held| !is_cooling_down(&held.holder)) {
             return Some(Self { term: before.term, ..led });
         }

@@ -35,7 +35,8 @@ impl Gauges {
         }
     }
 
-    /// One series for each key. If a key is shown escaped or cut, `key_hex` keeps its series apart.
+    /// Writes a gauge with one series for each key. If a key has to be escaped or shortened, the
+    /// label `key_hex` is added so that its series stays unique.
     pub(super) fn by_key(&mut self, name: &str, help: &str, values: &[(&[u8], f64)]) {
         self.declare(name, help);
         for (key, value) in values {

@@ -60,7 +60,8 @@ pub(super) struct TtlSample {
 }
 
 impl TtlSample {
-    /// Whether the key's end has moved since an earlier sample, however late either was read.
+    /// Whether the key's expiry time has changed since an earlier sample, by more than the delays
+    /// of the two reads can explain.
     fn has_moved_since(self, earlier: Self) -> bool {
         let least_passed = self.asked.saturating_duration_since(earlier.answered);
         let most_passed = self.answered.saturating_duration_since(earlier.asked);
@@ -101,7 +102,8 @@ impl Hold {
     }
 
     pub(super) fn state(&self) -> LockState {
-        // A holder renews when a third of its TTL has passed, so half of it is always left.
+        // A holder renews when a third of its TTL has passed. So if less than half is left, a
+        // renewal is overdue.
         if self.latest.left < self.first_left / 2 {
             LockState::Expiring
         } else if self.has_renewed {

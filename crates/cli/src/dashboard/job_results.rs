@@ -9,7 +9,7 @@ use crate::judgement::{Job, Outcome};
 /// What the samples of a job have shown. Each field is `None` until a sample has revealed it.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct JobResults {
-    /// Whether the last run that has ended was no success.
+    /// Whether the last run that has ended failed or did not finish.
     pub(super) has_failed: Option<bool>,
     /// When the last successful run ended, since the epoch.
     pub(super) last_success: Option<Duration>,
@@ -35,9 +35,9 @@ impl JobResults {
         }
     }
 
-    /// Records that this run is in progress. If the previous run ended between samples, it may have
-    /// failed, so an earlier success becomes unknown. An earlier failure lasts until a known
-    /// success.
+    /// Records that this run is in progress. If no sample showed how the previous run ended, that
+    /// run may have failed, so `has_failed` changes from false to unknown. If it is true, it stays
+    /// so until a success is seen.
     fn during(mut self, run: FencingToken) -> Self {
         let has_missed_an_end = self.running.is_some_and(|earlier| earlier != run);
         if has_missed_an_end && self.has_failed == Some(false) {
@@ -49,7 +49,8 @@ impl JobResults {
 
 fn end_of(run: &PastRun) -> Option<Duration> {
     let JobState::Succeeded { took } = run.state else { return None };
-    // A run has an age only if its fencing token is a time of the server's clock.
+    // The fencing token serves as the start time below. `began_ago` is set only if the token is a
+    // timestamp of the server's clock, so give up without it.
     run.began_ago?;
     Duration::from_micros(run.fencing_token.get()).checked_add(took)
 }

@@ -1,7 +1,8 @@
 //! `tenure dashboard`: a read-only page of the locks, and metrics.
 //!
-//! The [`sampler`] fills the [`board`], and the [`routes`] read it and note their [`demand`]. Each
-//! has a thread, so that many requests do not delay the samples.
+//! The [`sampler`] reads the locks into the shared [`board`]. The HTTP [`routes`] answer from the
+//! board, and record their [`demand`] for fresh samples. The sampler has its own thread, so that
+//! many requests do not delay the samples.
 
 mod access;
 mod api;
@@ -47,7 +48,8 @@ use crate::{
 ///
 /// # Errors
 ///
-/// A [`Failure`] for bad input, or if it cannot listen. It outlives servers that do not answer.
+/// A [`Failure`] for bad input, or if the dashboard cannot listen. Servers that do not answer are
+/// no error.
 pub(crate) fn dashboard(wanted: &DashboardArgs) -> Result<u8, Failure> {
     let access = Access::new(wanted)?;
     let client = connect(&wanted.server)?;
@@ -55,7 +57,8 @@ pub(crate) fn dashboard(wanted: &DashboardArgs) -> Result<u8, Failure> {
     let client = client.with_prefix(wanted.selection.prefix.as_str());
     let options = wanted.selection.list_options();
     let mut events = Events::watch().map_err(cannot_watch)?;
-    // Poll a listing once to validate the pattern, which it checks before it sends anything.
+    // Validate the pattern by polling a listing once: a listing checks its pattern before it sends
+    // anything.
     let first = events.poll(pin!(client.list(options.clone()).next()));
     if let Some(Some(Err(error @ ListError::InvalidPattern { .. }))) = first {
         return Err(Failure::new(exit::USAGE, chain(&error)));

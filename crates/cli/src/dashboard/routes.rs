@@ -22,7 +22,8 @@ use super::{
 };
 use crate::{args::hex_bytes, json::Object};
 
-/// All paths, and the answer for any other, behind the checks of `access`.
+/// Builds the router. Every request passes the checks of `access` first, even one for an unknown
+/// path.
 pub(super) fn router(board: SharedBoard, deployment: Deployment, access: Access) -> Router {
     let mut router = Router::new()
         .route("/api/locks", get(locks))

@@ -1,9 +1,9 @@
-//! Reads the servers for all pages and scrapes, which share its samples.
+//! Reads the locks from the servers. All pages and Prometheus scrapes share the resulting samples.
 //!
 //! Four loops run at their own pace. *Scans* find locks, and are rare if there are many keys.
-//! *Rounds* read the locks that scans have found, so a release shows soon however many other keys
-//! there are. A third loop follows running jobs between scrapes. *Checkups* run `doctor`. All loops
-//! but the checkups rest while nobody needs them.
+//! *Rounds* reread only the locks that scans have found, so a release shows soon however many other
+//! keys there are. A third loop polls running jobs between scrapes. *Checkups* run `doctor`, and
+//! are the only loop that also works without pages or scrapes.
 
 use std::{
     collections::HashMap,
@@ -33,7 +33,7 @@ pub(super) struct Sampler {
     pub(super) deployment: Deployment,
 }
 
-/// The samples of one round.
+/// The samples from one pass over the known locks.
 struct Reading {
     samples: HashMap<LockKey, Sample>,
     /// Why some of the samples are unknown.
@@ -134,8 +134,8 @@ impl Sampler {
         }
     }
 
-    /// Reads these locks. If that takes longer than `limit`, it reports an outage, but reads on:
-    /// the servers may only have become slower.
+    /// Reads these locks. If that takes longer than `limit`, reports an outage but keeps reading,
+    /// since the servers may only have become slower.
     async fn read_or_report(
         &self,
         keys: &[LockKey],
@@ -170,7 +170,8 @@ impl Sampler {
         while let Some(listed) = listing.next().await {
             let (key, sample) = Sample::of(listed?, asked);
             take(key, sample);
-            // Yield now and then, so that a long scan does not starve the rounds on this thread.
+            // Yield now and then, so that a long scan does not starve the sampler's other loops on
+            // this thread.
             tokio::task::coop::consume_budget().await;
         }
         Ok(())
@@ -191,28 +192,28 @@ impl Sampler {
     }
 }
 
-/// Returns the pause after a scan, chosen so that scans take at most a tenth of the time. The
-/// quicker of the last two scans counts, so that one stall of a server does not hide new locks for
-/// long.
+/// Returns the pause after a scan, chosen so that scanning takes about a tenth of the time at most.
+/// It is based on the quicker of the last two scans, so that one stall of a server does not hide
+/// new locks for long.
 fn scan_pause(took: Duration, took_before: Duration) -> Duration {
     (9 * took.min(took_before)).max(MIN_SCAN_PAUSE)
 }
 
 const MIN_SCAN_PAUSE: Duration = Duration::from_secs(1);
 
-/// The pause between two rounds, short enough for a page to show a release within 2 s. A listing
-/// also paces itself.
+/// The pause between two passes over the known locks. It is short enough for a page to show a
+/// release within 2 s. The listing within a pass limits its own rate as well.
 const ROUND_PAUSE: Duration = Duration::from_millis(500);
 
-/// The pause between two polls of the running jobs. A result that lasts for less time may go
-/// unseen.
+/// The pause between two polls of the running jobs. A run's result may go unseen if the next run
+/// replaces it sooner.
 const JOB_PAUSE: Duration = Duration::from_secs(1);
 
 /// How much longer than expected a round may take before an outage is reported.
 const SAMPLE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The time that a round is expected to need for each lock. It matters after an idle period, when a
-/// round may have many more locks than the last one.
+/// The time that reading one lock is expected to take. It is used to estimate the duration of a
+/// pass, since after an idle period there may be many more locks than in the last pass.
 const TIME_PER_LOCK: Duration = Duration::from_micros(100);
 
 /// The time between two runs of `doctor`. Each acquires a trial lock, and what it checks seldom

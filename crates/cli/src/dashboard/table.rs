@@ -28,7 +28,7 @@ pub(super) struct TableQuery {
     pub(super) limit: usize,
 }
 
-/// A filter for a group of locks that is not a `LockState`, such as the overloaded ones.
+/// A filter that selects locks by something other than their `LockState`, such as being overloaded.
 type Group = fn(&Watched) -> bool;
 
 /// Gives the value by which a row is sorted.
@@ -177,7 +177,8 @@ impl Tally {
         }
     }
 
-    /// The sum of the known terms. `None` instead of a zero that may be false.
+    /// Returns the sum of the known terms, or `None` if that sum is zero and some terms are
+    /// unknown.
     pub(super) fn known(self) -> Option<u64> {
         (self.sum > 0 || !self.has_unknown).then_some(self.sum)
     }

@@ -25,8 +25,8 @@ pub(super) struct Occupancy {
 impl Occupancy {
     pub(super) fn of(inspection: &Inspection, activity: Activity) -> Self {
         if activity.is_changing_hands {
-            // Record no holder, since the one in this sample does not keep the lock until the next
-            // sample.
+            // Record no holder for a lock that keeps changing hands. The timeline would show the
+            // sampled holder until the next sample, although its hold is much shorter.
             return Self { activity, ..Self::default() };
         }
         let holder = inspection.held.as_ref().map(|held| held.holder.clone());
@@ -52,12 +52,12 @@ pub(super) fn fence_of_holder(inspection: &Inspection) -> Option<FencingToken> {
 const MAX_WAITERS: usize = 5;
 
 /// The longest time between two samples that the timeline shows without a gap. Samples that are
-/// further apart say nothing about the time between them. An open page samples more often, and
-/// Prometheus usually does not.
+/// further apart say nothing about the time between them. An open page causes samples more often
+/// than this, but Prometheus scrapes usually do not.
 pub(super) const MAX_SAMPLE_DISTANCE: Duration = Duration::from_secs(4);
 
 /// The longest time between samples of different holds that the timeline shows without a gap. It is
-/// shorter, since the first hold may have ended at any time in between.
+/// shorter than `MAX_SAMPLE_DISTANCE`, since the first hold may have ended at any time in between.
 const MAX_HAND_OVER_DISTANCE: Duration = Duration::from_millis(1_500);
 
 /// A time in which no sample showed a change. It lasts until the next span begins.

@@ -36,8 +36,8 @@ impl Sample {
         (key, Self { kind, inspection, judgement, asked, answered: Instant::now() })
     }
 
-    /// Returns the sample of a free lock that follows this sample when a listing no longer includes
-    /// the lock.
+    /// Builds the next sample for a lock that a listing no longer includes, which means that the
+    /// lock is free.
     pub(super) fn vacated(&self, asked: Instant, answered: Instant) -> Self {
         let mut inspection = self.inspection.clone();
         inspection.held = None;
@@ -45,7 +45,8 @@ impl Sample {
         inspection.shares = None;
         inspection.waiters.clear();
         inspection.waiting = inspection.waiting.and(Some(0));
-        // A listing would have had the lock if its last grant were recent.
+        // Forget the last fencing token. The listing would have included the lock if its last grant
+        // were recent.
         inspection.last_number = None;
         let overloaded = inspection.waiting.map(|_| false);
         let activity = Activity { overloaded, is_changing_hands: false };
@@ -58,9 +59,9 @@ impl Sample {
         self.judgement.is_known()
     }
 
-    /// Carries the lock's kind over from the previous sample while the lock is unused. If the
-    /// servers tell neither the lock's state nor its job, the kind is kept too, and an earlier job
-    /// remains as an unknown one.
+    /// Fills in what this sample lacks from the previous one. An unused lock keeps its kind. If the
+    /// servers report neither the lock's state nor a job, the lock also keeps its kind, and its
+    /// earlier job is marked as unknown.
     fn inherit(&mut self, before: &Self) {
         if !self.is_in_use() {
             self.kind = before.kind;
@@ -74,7 +75,8 @@ impl Sample {
         }
     }
 
-    /// Whether further runs of its job are expected; `None` without a record that tells.
+    /// Whether the lock's job has a schedule or a fixed period, so that further runs are expected.
+    /// `None` if there is no record of a run, or the lock's state is unknown.
     fn recurs(&self) -> Option<bool> {
         let job = self.judgement.job.as_ref().filter(|_| self.is_known())?;
         let has_length = job.last_run.as_ref()?.period_length.is_some();
@@ -104,7 +106,8 @@ pub(super) struct Watched {
 }
 
 impl Watched {
-    /// The lock after another sample, or after its first. It keeps at most `spans` spans.
+    /// Returns the state of a lock after a new sample. `before` is `None` for the first sample, and
+    /// `spans` limits the length of the timeline.
     pub(super) fn after(before: Option<Self>, mut sample: Sample, spans: usize) -> Self {
         if let Some(before) = &before {
             sample.inherit(&before.sample);
@@ -157,7 +160,8 @@ impl Watched {
         if was_granted_between(&self.sample.inspection, &next.inspection) {
             return self.new_grants.saturating_add(1);
         }
-        // A single longer hold must not make the "changing hands" mark flicker.
+        // There was no new grant. Keep the count if the lock is marked as "changing hands", so that
+        // a single longer hold does not make the mark flicker.
         if self.activity().is_changing_hands { self.new_grants } else { 0 }
     }
 
@@ -175,7 +179,8 @@ impl Watched {
         }
     }
 
-    /// Whether the lock is in the table, and so in each round of samples.
+    /// Whether the lock was in use recently enough to stay in the table, and so to keep being
+    /// sampled.
     pub(super) fn is_followed(&self) -> bool {
         self.sample.answered.saturating_duration_since(self.last_used) < LINGER
     }
@@ -199,9 +204,9 @@ impl Watched {
         now.saturating_duration_since(self.sample.answered)
     }
 
-    /// Returns the time to add to the sample's holds and waits to bring them up to `now`, so that
-    /// those of different locks can be compared. It is zero for a lock that keeps changing hands,
-    /// where they have probably ended instead.
+    /// Returns the sample's age, to be added to its hold and wait times so that locks sampled at
+    /// different times can be compared. Returns zero for a lock that keeps changing hands, whose
+    /// sampled holds and waits have probably ended.
     pub(super) fn advance(&self, now: Instant) -> Duration {
         if self.activity().is_changing_hands { Duration::ZERO } else { self.age(now) }
     }
@@ -255,7 +260,8 @@ impl Watched {
             return None;
         }
         let inspection = &self.sample.inspection;
-        // A hold has a length only if its fencing token is a time of the server's clock.
+        // The fencing token serves as the start time below. `held_for` returns a value only if the
+        // token is a timestamp of the server's clock, so give up otherwise.
         inspection.held_for()?;
         Some(Duration::from_micros(inspection.last_number?.get()))
     }
@@ -307,5 +313,6 @@ pub(super) const RECENT: Duration = Duration::from_secs(1);
 /// apart say nothing about renewals between them.
 const MAX_GAP: Duration = Duration::from_secs(150);
 
-/// How long a free lock stays in the table. Its next holder shows without a scan in that time.
+/// How long a free lock stays in the table. During that time it is still sampled, so a new holder
+/// appears without waiting for a scan for new locks.
 const LINGER: Duration = Duration::from_secs(60);

@@ -1,4 +1,5 @@
-//! How much a lock is in demand, which its holder and its queue at one moment do not show.
+//! Signs of how much a lock is in demand. A snapshot of its holder and its queue does not show
+//! that.
 
 use std::time::Duration;
 

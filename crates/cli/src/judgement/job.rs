@@ -43,7 +43,8 @@ impl Job {
     /// Whether a job with `--every` has had a whole period without a run; `None` for other jobs.
     pub(crate) fn is_overdue(&self) -> Option<bool> {
         let run = self.last_run.as_ref().filter(|_| self.outcome != Outcome::Unknown)?;
-        // One run may begin at the start of its period, and the next at the end of its own.
+        // Two runs in consecutive periods can be up to two periods apart: one at the start of the
+        // first period, and the other at the end of the second.
         let longest_gap = run.period_length?.saturating_mul(2);
         Some(run.began_ago? > longest_gap.max(MIN_GAP))
     }
@@ -71,7 +72,8 @@ impl Outcome {
         }
     }
 
-    /// The outcome of a run whose record was read after its lock.
+    /// Returns the outcome of a run, taking into account whether it still holds the lock. The run's
+    /// record must have been read after `lock`.
     pub(super) fn of(run: &PastRun, lock: &Inspection) -> Self {
         match Self::without_lock(run) {
             Self::DidNotFinish if holds(run, lock) => Self::Running,
@@ -97,13 +99,15 @@ fn holds(run: &PastRun, lock: &Inspection) -> bool {
     match lock.last_number {
         Some(last) if last == run.fencing_token => is_held,
         Some(last) => last < run.fencing_token,
-        // The server forgets a fencing token some minutes after its lease.
+        // There is no fencing token to compare, as when the fence key's retention is over. Assume
+        // that the run holds the lock if a tenure client holds it, or if the run may have begun
+        // after the lock was read.
         None => is_held || run.began_ago.is_some_and(|ago| ago < BETWEEN_READS),
     }
 }
 
-/// The least time since its last run after which a job can be overdue. Schedulers are late, and
-/// many call only once a minute.
+/// A job is never overdue within this time after its last run began. Schedulers may be late, and
+/// many start jobs only once a minute.
 const MIN_GAP: Duration = Duration::from_secs(5 * 60);
 
 /// An upper bound on the time between reading a lock and reading its job's record.

@@ -1,7 +1,8 @@
 //! Interprets what the servers say about a lock and its job, once for all views.
 //!
 //! `status`, `list`, their JSON, the dashboard and its metrics only render a [`Judgement`], so they
-//! cannot disagree. What the servers do not prove is unknown, never free or zero.
+//! cannot disagree. Whatever the servers' answers leave open is reported as unknown, never as free
+//! or zero.
 
 mod activity;
 mod job;
@@ -37,8 +38,9 @@ pub(crate) enum Holding {
 }
 
 impl Judgement {
-    /// Judges the state of a lock, or the reason why it is unknown, and the last run of its job.
-    /// The run must have been read after the lock: one that ends in between would seem dead.
+    /// Builds the judgement from a lock's state and its job's last run. `lock` is an error with the
+    /// reason if the state is unknown. The run must have been read after the lock. In the other
+    /// order, a run that ends between the reads would seem to have died.
     pub(crate) fn of(
         lock: Result<&Inspection, String>,
         last_run: Option<PastRun>,
@@ -47,7 +49,8 @@ impl Judgement {
         let lock = match lock {
             Ok(lock) => lock,
             Err(reason) => {
-                // The servers that do not know the lock may lack a later run too.
+                // Mark the job's outcome as unknown too. The servers that could not tell the lock's
+                // state may also have missed a later run.
                 let job = last_run.map(|run| Job { last_run: Some(run), ..Job::UNKNOWN });
                 return Self {
                     holding: Holding::Unknown(reason),

@@ -20,7 +20,7 @@ use crate::{
     output::not_shown,
 };
 
-/// Prints the locks, until the list ends or nobody reads.
+/// Prints the locks, until the list ends or the pipe of standard output is closed.
 ///
 /// # Errors
 ///
@@ -41,8 +41,8 @@ pub(crate) fn list(wanted: &ListArgs) -> Result<u8, Failure> {
     }
 }
 
-/// Prints all locks that are found, even before an error of the servers, and counts them. The outer
-/// error is that of the output.
+/// Prints the locks and returns their number. If the servers fail midway, the locks found so far
+/// are still printed. The outer error is for writing the output, and the inner one for the listing.
 fn print(client: &Client, wanted: &ListArgs) -> io::Result<Result<u64, ListError>> {
     let listing = client.list(wanted.selection.list_options().granted_within(SECOND_LOOK));
     let progress = ProgressLine::start(listing.progress());

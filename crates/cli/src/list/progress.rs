@@ -16,7 +16,7 @@ use crate::system::{Standard, block_terminal_stops};
 #[derive(Debug)]
 pub(super) struct ProgressLine {
     screen: Arc<Mutex<Screen>>,
-    /// Whether standard output may reach the terminal, also through a pipe.
+    /// Whether standard output may end up on the terminal, directly or through a pipe.
     shares_terminal: bool,
 }
 
@@ -65,7 +65,8 @@ struct Screen {
 }
 
 impl Screen {
-    /// Replaces the text. Spaces erase the old one, since not every terminal has escape sequences.
+    /// Replaces the text on the line. The old text is overwritten with spaces, since not every
+    /// terminal supports escape sequences.
     fn show(&mut self, text: &str) {
         if self.is_closed || (text.is_empty() && self.width == 0) {
             return;

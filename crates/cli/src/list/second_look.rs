@@ -1,4 +1,4 @@
-//! Reads the locks again that have just been granted, to find those that keep changing hands.
+//! Reads recently granted locks a second time, to find those that keep changing hands.
 
 use std::{collections::BTreeMap, thread};
 

@@ -25,7 +25,8 @@ impl<const COLUMNS: usize> Table<COLUMNS> {
         }
     }
 
-    /// Adds a row. Returns the lines of a part if that is full now.
+    /// Adds a row. If the collected rows have reached `PART_BYTES`, returns them as formatted
+    /// lines.
     pub(super) fn push(&mut self, row: [String; COLUMNS]) -> Option<String> {
         for (width, cell) in self.widths.iter_mut().zip(&row) {
             let needed = cell.width();

@@ -13,9 +13,11 @@ use crate::{
     system::Deadline,
 };
 
-/// Sets the variables that name the locks and their servers. They stay true after a loss.
+/// Sets the variables that name the locks and their servers. None of them depends on the locks
+/// still being held, so they also suit the command of `--on-lost`.
 pub(super) fn name_locks(command: &mut Command, wanted: &RunArgs, grants: &[Grant]) {
-    // Remove the variables of an outer run's further keys, which would seem to belong to this run.
+    // Remove the inherited variables of an outer run's `--also` keys, which would seem to belong to
+    // this run.
     for index in 1..outer::key_count() {
         for name in ["KEY", "FENCE", "SLOT", "TOKEN"] {
             command.env_remove(variable(name, index));

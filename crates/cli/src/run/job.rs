@@ -34,7 +34,8 @@ pub(super) fn begin(
     let beginning = lock.once_within(&period, job.wait);
     let called = SystemTime::now() - delay;
     let found = waiting::until_signal(beginning, client, lock, events, reporting)?;
-    // Warn even with `--quiet`, which most crontabs have: this may be the only sign of a lost run.
+    // Warn about a skipped call that is far from the schedule. Do so even with `--quiet`, which
+    // most crontabs have: this may be the only sign of a lost run.
     if let Some(warning) = off_schedule(job, &found, called) {
         let state = match found {
             Once::Done(_) => "is done for this period",
@@ -108,8 +109,8 @@ pub(super) fn begin(
     }
 }
 
-/// What to say about a skipped call that is far from every scheduled time. `called` is by this
-/// host's clock.
+/// Returns a warning if a skipped call is far from every scheduled time. `called` is the time of
+/// the call, by this host's clock.
 #[cfg(feature = "cron")]
 fn off_schedule(job: &JobArgs, found: &Once, called: SystemTime) -> Option<String> {
     let PeriodKind::Cron(calendar) = &job.kind else { return None };
@@ -144,7 +145,8 @@ const fn off_schedule(_job: &JobArgs, _found: &Once, _called: SystemTime) -> Opt
     None
 }
 
-/// What to say about a call that takes a scheduled time early, but may be late for the one before.
+/// Returns a warning if a call was taken as early for the next scheduled time, but may instead be
+/// late for the previous one.
 #[cfg(feature = "cron")]
 fn may_be_late(job: &JobArgs, run: &PeriodRun) -> Option<String> {
     /// The difference between clocks that is tolerated without a warning.
@@ -168,9 +170,9 @@ fn may_be_late(job: &JobArgs, run: &PeriodRun) -> Option<String> {
     ))
 }
 
-/// Whether a skipped call may have been meant for the next period: it came in the last sixteenth of
-/// its period, and the run in the first half. For a day that covers the hour of daylight
-/// saving time.
+/// Whether a skipped call may have been meant for the next period. That is assumed if the call came
+/// in the last sixteenth of its period, and the last run began over half a period ago. For a daily
+/// job, a sixteenth covers the one-hour shift of daylight saving time.
 fn may_be_early(job: &JobArgs, run: &PastRun) -> bool {
     let PeriodKind::Every(length) = job.kind else { return false };
     let Some(left) = run.period_ends_in else { return false };

@@ -55,7 +55,8 @@ pub(crate) fn run(wanted: &RunArgs) -> Result<u8, Failure> {
     let report = wanted.report.as_ref().map(report::open).transpose()?;
     let mut record = RunRecord::new();
     let mut result = under_lock(wanted, &mut record);
-    // With a handler for SIGTTOU, a report to the terminal could be retried forever.
+    // Block SIGTTOU before writing the report. Tenure handles that signal, so a write to the
+    // terminal from the background could otherwise be retried forever.
     block_terminal_stops();
     let mut code = result.as_ref().map_or_else(|failure| failure.code, |code| *code);
     if record.interrupts.is_some() {
@@ -88,16 +89,18 @@ pub(crate) fn run(wanted: &RunArgs) -> Result<u8, Failure> {
     result
 }
 
-/// Connects, and runs the command once or, for a candidate, until it ends by itself.
+/// Connects, acquires the lock and runs the command. With `tenure elect`, this repeats after each
+/// lost lease, until the command ends by itself.
 fn under_lock(wanted: &RunArgs, record: &mut RunRecord) -> Result<u8, Failure> {
     if wanted.period.is_some() || wanted.candidate.is_some() {
-        // Check the program first. One that cannot start would use up the run of a job that another
-        // host can run, or be found out only when the leader fails.
+        // Check first that the program can run here. Otherwise this host would use up a job's run
+        // that another host could do, or a broken candidate would go unnoticed until it has to
+        // replace the leader.
         program::check(&wanted.program).map_err(|error| not_started(wanted, &error))?;
     }
     let (client, locks) = connect(wanted)?;
-    // Handle signals only from here on, since a signal must still end tenure while it waits for a
-    // password from a pipe.
+    // Install the signal handlers only after creating the client. Creating it may block on reading
+    // a password from a pipe, and a signal must still end tenure then.
     let mut events = Events::watch().map_err(failure::cannot_watch)?;
     if wanted.candidate.is_some() {
         // A reload signal goes to every host. It must not end the waiting candidates, or the leader
@@ -164,8 +167,8 @@ fn hold(
                 if is_own {
                     print_released(wanted, record);
                 }
-                // The engine ends with the process. Releases that a minority of the servers has not
-                // received yet are written at exit.
+                // Leak the client, so that its background engine runs until the process ends.
+                // Releases that a minority of the servers has not received yet are written at exit.
                 std::mem::forget(client.clone());
                 return Ok(end.code());
             }
@@ -173,7 +176,8 @@ fn hold(
                 (key, reason, failure.map(|failure| *failure))
             }
             Err(ReleaseError::AlreadyReleased { key, .. }) => (key, LossReason::Released, None),
-            // The command finished in time, so its exit code counts.
+            // The release is unconfirmed, but the command finished while the lease was valid. So
+            // only warn, and return the command's exit code.
             Err(error) => {
                 print_unconfirmed(&error, wanted, record);
                 return Ok(end.code());
@@ -206,8 +210,9 @@ fn release(
     const MAX_WAIT: Duration = Duration::from_secs(2);
     let end = Moment::now() + MAX_WAIT;
     match events.block_on(held.release(code)) {
-        // The server may be restarting, or the connection may have gone silent. The engine repeats
-        // the release until it is closed.
+        // The server may be restarting, or the connection may have gone silent. The engine keeps
+        // retrying the release, and `close` waits for the answer. So close the client, but wait
+        // only until `MAX_WAIT` is over.
         Err(ReleaseError::Unconfirmed(errors)) if errors.iter().all(NodeError::is_retryable) => {
             match waiting::ready_by(Some(end), client.clone().close(), events) {
                 Ok(Some(Ok(()))) => Ok(()),
@@ -244,7 +249,8 @@ fn connect(wanted: &RunArgs) -> Result<(Client, Vec<Lock>), Failure> {
 
 /// The settings of a lease under which the command can run.
 fn lease_options(wanted: &RunArgs, timing: Timing) -> LockOptions {
-    // With less validity than this, the command would be ended at once.
+    // Require enough validity for the grace period and the reserve before the kill. With less, the
+    // command would get SIGTERM at once.
     wanted.acquire.lock_options().ttl(timing.ttl).min_validity(timing.kill_after + RESERVE)
 }
 
@@ -253,7 +259,7 @@ fn pause(jitter: Duration, events: &mut Events) -> Result<Duration, Failure> {
     if jitter.is_zero() {
         return Ok(Duration::ZERO);
     }
-    // The standard library seeds its hash maps at random.
+    // Take a random number from the standard library's randomly seeded hasher.
     let random = u32::try_from(RandomState::new().build_hasher().finish() >> 32).unwrap_or(0);
     let began = Moment::now();
     let until = began + jitter.mul_f64(f64::from(random) / f64::from(u32::MAX));
@@ -299,7 +305,7 @@ fn wait_for(
     reporting: WaitReporting<'_>,
 ) -> Result<HeldLock, Failure> {
     let [lock] = locks else {
-        // A repeated key counts once here, while a set would add up its permits.
+        // Drop repeated keys, since a `LockSet` would add up the permits of a repeated semaphore.
         let mut seen = HashSet::new();
         let distinct = wanted.keys().zip(locks).filter(|(key, _)| seen.insert(*key));
         let set = LockSet::of(distinct.map(|(_, lock)| lock.clone()));
@@ -326,7 +332,8 @@ fn supervise(
     events: &mut Events,
     record: &mut RunRecord,
 ) -> Result<Ended, Failure> {
-    // By default these signals would stop tenure, and so the renewals, but not the command.
+    // Handle the job control signals. By default, the first three would suspend tenure and its
+    // renewals, while the command kept running.
     for signal in [SIGTSTP, SIGTTIN, SIGTTOU, SIGCONT] {
         events.watch_also(signal).map_err(failure::cannot_watch)?;
     }

@@ -31,17 +31,19 @@ pub(super) fn resume(
     let Ok(own_key) = lock.key() else { return Ok(None) };
     let Some(token) = outer::token(own_key) else { return Ok(None) };
     let held = token.share();
-    // A quorum has no shares, so this token is for other servers.
+    // Ignore the lock token of a share if this run uses a quorum. A quorum has no shares, so the
+    // token must be for other servers.
     if held.is_some() && wanted.server.are_several() {
         return Ok(None);
     }
     let key = wanted.prefix.shown(&wanted.key);
     // Set no minimum or maximum hold, since the outer hold keeps its own.
     let options = super::lease_options(wanted, timing(wanted, own_key));
-    // On a quorum, an outer run repairs its own keys. A repair from here could restore a key that
-    // the outer run is releasing.
+    // On a quorum, a lease restores its key on servers that lack it (`repair`). Turn that off under
+    // an outer `tenure run`, which does so itself: this process could restore a key that the outer
+    // run is releasing.
     let lock = lock.with_options(options.repair(outer::ttl(own_key).is_none()));
-    // A signal must not drop the future, since that may release the lease.
+    // Block here and ignore signals, since dropping the future could release the outer run's lease.
     let guard = match events.block_on(lock.resume(token)) {
         Ok(Some(guard)) => guard,
         Ok(None) => return Ok(None),
@@ -72,9 +74,9 @@ pub(super) fn timing(wanted: &RunArgs, key: &LockKey) -> Timing {
 
 /// Polls whether the outer run's hold still exists, by extending it at short intervals.
 ///
-/// The outer run may release the lock at any moment. No server reports that for a share, and a
-/// quorum, a proxy and a store never do. Without polling, the command would work beside the next
-/// holder until a renewal.
+/// The outer run may release the lock at any moment. Servers send no notification of that for a
+/// share, and a quorum, a proxy or a store sends none for any lock. Without polling, the command
+/// would overlap with the next holder until the next renewal.
 pub(super) struct OuterWatch<'a> {
     guard: &'a LockGuard,
     ttl: Duration,
@@ -96,7 +98,8 @@ impl<'a> OuterWatch<'a> {
             self.next_request = now + WATCH_INTERVAL;
             self.unanswered.get_or_insert_with(|| Box::pin(self.guard.extend(self.ttl)));
         }
-        // An extension that finds no hold ends the lease, which the supervisor sees.
+        // Ignore the result. If the hold is gone, the extension marks the lease as lost, and the
+        // supervisor sees that.
         if let Some(extension) = &mut self.unanswered
             && events.poll(Pin::new(extension)).is_some()
         {
@@ -106,8 +109,8 @@ impl<'a> OuterWatch<'a> {
     }
 }
 
-/// The time between two polls of the outer hold. The library takes as long to begin watching the
-/// key of an exclusive lock.
+/// The time between two polls of the outer hold. It equals the library's delay before it begins to
+/// watch the key of an exclusive lock.
 const WATCH_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Whether the `held` share permits all that the `wanted` one does. `None` wants the whole lock,

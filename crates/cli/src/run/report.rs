@@ -225,7 +225,8 @@ impl RunRecord {
     }
 }
 
-/// How long to wait for a reader of the report, since this delays the exit code.
+/// The time limit for writing the report, which may block on a pipe. It is short, since tenure's
+/// exit waits for it.
 const WRITING: Duration = Duration::from_secs(2);
 
 fn milliseconds(span: Duration) -> u64 {

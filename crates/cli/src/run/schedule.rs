@@ -1,8 +1,8 @@
 //! Computes when a command gets SIGTERM, and when it is killed.
 //!
-//! The kill comes at least 100 ms before the end of the lease, by the lease clock. When an outer
-//! `tenure run` announces its kill, an inner one gives its own command the time that is left, less
-//! a quarter (at most 2 s) in which it releases its lock.
+//! The kill comes at least 100 ms before the end of the lease, by the lease clock. An outer
+//! `tenure run` may announce when it will kill its descendants. An inner run then kills its own
+//! command earlier, keeping a quarter of the remaining time (at most 2 s) to release its lock.
 
 use std::time::Duration;
 
@@ -46,8 +46,9 @@ impl Schedule {
 
     /// When to kill the command after a loss: always before the end of the lease.
     ///
-    /// Before a lease expires, [`Schedule::step`] has already sent SIGTERM, unless this process was
-    /// stopped in the meantime. Then there is no time left, whatever the last check has found.
+    /// An expiry means an immediate kill. Normally [`Schedule::step`] has asked for SIGTERM before
+    /// the lease expires. If it has not, this process was suspended in the meantime, and the time
+    /// left at the last check is gone.
     pub(super) fn after_loss(&self, reason: &LossReason, now: Moment) -> Moment {
         match reason {
             LossReason::Gone

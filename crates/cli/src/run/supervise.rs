@@ -40,8 +40,8 @@ pub(super) struct Supervisor<'a> {
     term: Option<Moment>,
     /// Whether a SIGTERM still has to be forwarded.
     term_is_due: bool,
-    /// Whether tenure has continued the command after both were stopped, and knows of no stop
-    /// since.
+    /// Whether tenure has already sent the command SIGCONT after both were suspended. The next
+    /// suspension clears it.
     was_continued: bool,
 }
 
@@ -102,9 +102,9 @@ impl<'a> Supervisor<'a> {
         }
     }
 
-    /// Waits until the command has ended, and the leftover processes for which the lock is kept.
-    /// Ends them all if a lease is lost. `outer` watches the hold of an outer run, if the command
-    /// runs under one.
+    /// Waits until the command has ended, along with any leftover processes for which the lock is
+    /// kept. Ends them all if a lease is lost. `outer` watches the hold of an outer run, if the
+    /// command runs under one.
     pub(super) fn until_ended(
         mut self,
         events: &mut Events,
@@ -117,7 +117,8 @@ impl<'a> Supervisor<'a> {
                     if !self.supervise_leftovers(end) {
                         break end;
                     }
-                    // Take the terminal back from the empty group, or nobody would get Ctrl-C.
+                    // Take the terminal back once the command's process group is empty, or nobody
+                    // would get Ctrl-C.
                     if let Some(terminal) = self.terminal
                         && !self.child.has_group()
                     {
@@ -167,18 +168,20 @@ impl<'a> Supervisor<'a> {
             return self.child.has_left_others();
         }
         if end == CommandEnd::Signal(SIGTERM) && is_main_process_of_service() {
-            // systemd has signalled the whole unit, and a second SIGTERM could cut the draining short.
+            // Cancel the pending SIGTERM. systemd has signalled the whole unit, and a second
+            // SIGTERM could cut a graceful shutdown short.
             self.term_is_due = false;
         }
-        // After a loss, the next check ends the leftover processes. A stopped one must not be
-        // continued before that.
+        // After a loss, only report whether processes remain, and let the next `check` end them.
+        // The code below could resume a suspended process, which would then work without the lock.
         if !self.are_leases_valid() {
             return self.child.has_group() || !self.child.remaining().workers.is_empty();
         }
         let linger_timeout = self.within_leases(LINGERING);
         let mut remaining = self.child.remaining();
         if !self.leftovers.are_stopping(&remaining, end) {
-            // A Ctrl-C may just have ended the only worker that does not ignore it.
+            // Collect any Ctrl-C that the witness helper has not reported yet. That Ctrl-C may just
+            // have ended the only worker that does not ignore it.
             self.child.dismiss_witness();
             remaining.has_group = self.child.has_group();
         }
@@ -214,8 +217,8 @@ impl<'a> Supervisor<'a> {
         let validities = self.leases.iter().map(|lease| (lease, lease.key_valid_for()));
         let Some((shortest, left)) = validities.min_by_key(|(_, left)| *left) else { return now };
         for (lease, lost) in self.leases.iter().zip(losses) {
-            // Also ask the lease directly: after this process was stopped, this check may come
-            // before the engine's.
+            // Also ask the lease directly. After this process was suspended, the engine may not
+            // have noticed the expiry yet.
             let is_lost = || lease.ensure_held().err().map(|loss| loss.reason);
             if let Some(reason) = events.poll(lost.as_mut()).or_else(is_lost) {
                 let kill_at = self.schedule.after_loss(&reason, now);
@@ -266,8 +269,8 @@ impl<'a> Supervisor<'a> {
         {
             let now = Moment::now();
             if now >= ending.kill_at + DYING {
-                // Processes that are no longer listed are dead, even if their parent never reaps
-                // them.
+                // Stop waiting, and name the survivors that are still listed. A process that is not
+                // listed is dead, even if its parent never reaps it.
                 let survivors = self.child.others();
                 if !survivors.is_empty() {
                     name(&survivors);
@@ -289,14 +292,14 @@ impl<'a> Supervisor<'a> {
             if self.ending.is_none()
                 && let Some(kill_at) = Schedule::before_outer(&Deadline::of_outer(), now)
             {
-                // The enclosing `tenure run` has sent SIGTERM to all its descendants, including
-                // this command.
+                // Do not forward this SIGTERM: the enclosing `tenure run` has sent it to all its
+                // descendants, including this command. Only schedule the kill.
                 self.deadline.publish(kill_at);
                 self.ending = Some(Ending { lost: None, kill_at, survivors_were_named: false });
                 return;
             }
-            // If a signal is sent to a whole control group, nested runs get it too, and each
-            // forwards it. The command must get it only once.
+            // Ignore a SIGTERM that closely follows another. If a whole cgroup is signalled, nested
+            // runs each get the signal and forward it, but the command must get it only once.
             if self.term.is_some_and(|term| now < term + SAME_TERM) {
                 return;
             }
@@ -305,8 +308,8 @@ impl<'a> Supervisor<'a> {
             return;
         }
         if signal == SIGINT && self.terminal.is_some_and(Terminal::take_ctrl_c) {
-            // Signal the command's whole group, as the terminal would have done had that group
-            // owned it.
+            // Tenure got this Ctrl-C from the terminal. Send it to the command's whole process
+            // group, as the terminal would have done if that group owned it.
             let witnessed = self.child.ctrl_c_count();
             if self.waits_for_all || self.leftovers.record_ctrl_c(witnessed, self.child.has_ended())
             {
@@ -361,8 +364,8 @@ impl<'a> Supervisor<'a> {
         None
     }
 
-    /// Returns the terminal if tenure may be suspended with its shell job. After a loss it must end
-    /// the command first.
+    /// Returns the terminal if tenure may be suspended with its shell job. Returns `None` after a
+    /// loss, since tenure must then end the command first.
     fn job_control(&self) -> Option<&'a Terminal> {
         let is_held = self.ending.is_none() && self.are_leases_valid();
         self.terminal.filter(|terminal| is_held && terminal.has_job_control())
@@ -378,8 +381,8 @@ impl<'a> Supervisor<'a> {
         halves.fold(wait, Duration::min)
     }
 
-    /// Handles a signal that would stop tenure: Ctrl-Z while its group owns the terminal, or
-    /// another process of that group wants the terminal.
+    /// Handles a signal that would suspend tenure. It comes from Ctrl-Z while tenure's process
+    /// group owns the terminal, or because another process of that group wants the terminal.
     fn told_to_stop(&mut self, signal: i32) {
         self.was_continued = false;
         if self.is_single_child && self.terminal.is_none() {
@@ -394,8 +397,9 @@ impl<'a> Supervisor<'a> {
         self.was_continued = true;
     }
 
-    /// Hands the terminal over if a child of the command was stopped for using it. No signal
-    /// reports that if the command ignores SIGTTIN, as `timeout` does. Returns when to check again.
+    /// Gives the command's process group the terminal if a child of the command was suspended for
+    /// using it. This needs polling, since tenure gets no signal if the command itself ignores
+    /// SIGTTIN, as `timeout` does. Returns when to check again.
     fn offer_terminal(&mut self) -> Option<Moment> {
         let terminal = self.job_control().filter(|terminal| terminal.is_withheld())?;
         if self.child.has_stopped_member() && terminal.hand_over(&self.child) {
@@ -405,8 +409,8 @@ impl<'a> Supervisor<'a> {
         Some(Moment::now() + PROMPT_INTERVAL)
     }
 
-    /// Handles a stopped command: by Ctrl-Z, or because it wants to use a terminal that it does not
-    /// own.
+    /// Handles a command that was suspended, either by Ctrl-Z or for using a terminal that it does
+    /// not own.
     fn stopped(&mut self, signal: i32) {
         self.was_continued = false;
         let wants_terminal = signal == SIGTTIN || signal == SIGTTOU;
@@ -414,20 +418,21 @@ impl<'a> Supervisor<'a> {
             self.continue_command();
             return;
         }
-        // Without a terminal, the process that stopped the command will also continue it.
+        // Do nothing without job control, as under cron: whoever suspended the command will also
+        // resume it. Do nothing after a loss either, since the command is then about to be ended.
         let Some(terminal) = self.job_control() else { return };
         self.suspend(terminal, Recipients::Job, signal);
-        // A command that wants the terminal is continued when tenure gets SIGCONT. If the kernel
-        // refuses to stop tenure, continuing the command at once would stop it again, in an endless
-        // loop.
+        // Resume the command, unless it wants the terminal. In that case it is resumed when tenure
+        // gets SIGCONT. Resuming it here could loop forever: if the kernel refused to suspend
+        // tenure, the command would at once be suspended again.
         if !wants_terminal {
             self.continue_command();
             self.was_continued = true;
         }
     }
 
-    /// Stops tenure until the shell continues it. Nothing is renewed in the meantime, so tenure
-    /// stops only if it could stop all its descendants.
+    /// Suspends tenure until the shell resumes it. Nothing is renewed in the meantime, so tenure
+    /// suspends itself only if it could suspend all its descendants.
     fn suspend(&self, terminal: &Terminal, recipients: Recipients, signal: i32) {
         let frozen = self.child.freeze(self.within_leases(STOPPING));
         if frozen.is_complete {
@@ -439,8 +444,8 @@ impl<'a> Supervisor<'a> {
         }
     }
 
-    /// Continues a stopped command, with the terminal if it had that. Does nothing if a lease has
-    /// ended, which the next check handles.
+    /// Resumes a suspended command, and returns the terminal to it if it had the terminal. Does
+    /// nothing if a lease has ended, which the next check handles.
     fn continue_command(&self) {
         if !self.are_leases_valid() {
             return;
@@ -448,8 +453,8 @@ impl<'a> Supervisor<'a> {
         if let Some(terminal) = self.terminal {
             terminal.resume(&self.child);
         }
-        // The SIGCONT that ended tenure's own stop arrives here, too. To send it again would undo a
-        // Ctrl-Z that was typed in the meantime.
+        // Send SIGCONT only once per suspension. The SIGCONT that resumed tenure also leads here,
+        // and a second one would undo a Ctrl-Z that was typed in the meantime.
         if !self.was_continued {
             self.child.signal(SIGCONT);
         }
@@ -471,7 +476,8 @@ fn name(survivors: &[ProcessInfo]) {
     ));
 }
 
-/// How long the command's group has to stop by itself, before SIGSTOP.
+/// How long the command's process group has to obey a stop signal such as Ctrl-Z, before it gets
+/// SIGSTOP.
 const STOPPING: Duration = Duration::from_millis(250);
 
 /// How long a process such as `tee` may outlive the command without a message.

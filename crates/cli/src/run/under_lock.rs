@@ -1,4 +1,5 @@
-//! What a command runs under: a lock, several, that of an outer run, or that of a periodic job.
+//! The ways in which a command holds its lock: one lock, several locks, an outer run's lock, or a
+//! periodic job's lock.
 
 use tenure::{FencingToken, Lease, Lock, LockGuard, LockSetGuard, PeriodRun, ReleaseError};
 
@@ -54,13 +55,14 @@ impl HeldLock {
         let Self::Outer(guard) = self else { return self.leases(wanted).iter().map(own).collect() };
         let mut grant = own(&guard.lease());
         match (guard.token().share(), wanted.acquire.share) {
-            // Pass on the outer run's fencing token. A resumed share gets a larger one, whose use
-            // would fence off the outer command.
+            // Give the command the outer run's fencing token. A resumed share gets a larger one,
+            // and once the resource had seen that, it would reject the outer command.
             (Some(_), _) => {
                 grant.fencing_token =
                     outer::fencing_token(guard.key()).unwrap_or(grant.fencing_token);
             }
-            // The holder of the whole lock may use any slot.
+            // The outer run holds the whole lock, so any slots are safe to use. Give the command
+            // the first ones.
             (None, Some(share)) => grant.slots = (0..share.permits()).collect(),
             (None, None) => {}
         }
@@ -70,7 +72,8 @@ impl HeldLock {
     /// Releases what is left after a loss, without waiting for it.
     pub(super) fn give_up(self) {
         match self {
-            // Only detach the lease, since the outer run may still have renewed it in time.
+            // Detach the lease instead of releasing it, since the outer run may have renewed it in
+            // time and still use it.
             Self::Outer(guard) => drop(guard.detach()),
             own => drop(own),
         }

@@ -25,8 +25,8 @@ use crate::{
 /// A [`Failure`] if the lock was not acquired, or the token cannot be printed.
 pub(crate) fn acquire(wanted: &AcquireArgs) -> Result<u8, Failure> {
     let (client, lock) = lock(&wanted.lock, wanted.acquire.share)?;
-    // Handle signals only from here on, since a signal must still end tenure while it waits for a
-    // password from a pipe.
+    // Install the signal handlers only after creating the client. Creating it may block on reading
+    // a password from a pipe, and a signal must still end tenure then.
     let mut events = Events::watch().map_err(cannot_watch)?;
     let settings = &wanted.acquire;
     let lock = lock.with_options(settings.lock_options().renewal(Renewal::Manual));
@@ -36,8 +36,8 @@ pub(crate) fn acquire(wanted: &AcquireArgs) -> Result<u8, Failure> {
     hand_out(guard, wanted, &mut events)
 }
 
-/// Prints the token of a lock, and leaves the lock to the token's owner. Releases the lock if
-/// nobody can have read the token.
+/// Prints the lock token, and leaves the lock held for whoever reads the token. Releases the lock
+/// if the token cannot be printed.
 ///
 /// # Errors
 ///
@@ -90,6 +90,7 @@ pub(super) fn hand_out(
     Ok(0)
 }
 
-/// The least time allowed for printing the lock token. It is enough for every reader, even on a
-/// busy machine. A shorter lease expires in the meantime, which does no harm.
+/// The least time allowed for printing the lock token. It is enough for any program that reads the
+/// output, even on a busy machine. A lease that is shorter than this may expire during the write,
+/// which does no harm.
 const MIN_PRINTING: Duration = Duration::from_secs(1);

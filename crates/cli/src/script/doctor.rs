@@ -22,7 +22,7 @@ use crate::{
 ///
 /// A [`Failure`] for bad input, and if no lock can be acquired.
 pub(crate) fn doctor(wanted: &DoctorArgs) -> Result<u8, Failure> {
-    // Warnings about the addresses are among the findings.
+    // Do not print the warnings about the addresses here, since the report's findings include them.
     let client = Client::from(connect_silently(&wanted.trial.server)?);
     let lock = trial_lock(&client, &wanted.trial, tenure::doctor::KEY);
     let options = LockOptions::new().ttl(wanted.ttl);

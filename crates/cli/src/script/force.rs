@@ -46,8 +46,8 @@ pub(super) fn release(args: &LockArgs, force: ForceArgs) -> Result<u8, Failure> 
     let lock = blocking_lock(args)?.with_options(options);
     let key = &args.shown;
     confirm(&lock, key, "release", force)?;
-    // Inspect the lock first, since the reply to the release does not say who was in a group of
-    // shares.
+    // Inspect the lock first. If readers or permit holders hold it, the reply to the release does
+    // not say who they were.
     let before = lock.inspect().ok();
     match lock.force_release() {
         Ok(Some(holder)) if is_cooling_down(&holder) => {
@@ -77,7 +77,7 @@ pub(super) fn release(args: &LockArgs, force: ForceArgs) -> Result<u8, Failure> 
     }
 }
 
-/// The shares that the inspection shows, if their group is this holder.
+/// Returns the inspection's shares, provided that the inspected holder is the same as `holder`.
 fn shares_of(holder: &Holder, inspection: Inspection) -> Option<Shares> {
     if inspection.held?.holder == *holder { inspection.shares } else { None }
 }
@@ -118,7 +118,8 @@ fn confirm(lock: &Lock, key: &str, verb: &str, force: ForceArgs) -> Result<(), F
         Ok(_) if answer.trim() == "yes" => {}
         _ => return Err(Failure::new(exit::USAGE, "not confirmed, and nothing changed")),
     }
-    // The user has confirmed only the holder that was shown.
+    // Inspect again, and give up if another client has acquired the lock. The user has confirmed
+    // only the holder that was shown.
     let current = grant(inspect()?);
     if current.is_some() && current != grant(shown) {
         let what = format!("another client has acquired the lock {key} since, and nothing changed");

@@ -25,8 +25,8 @@ use crate::{
 pub(crate) fn wait(wanted: &WaitArgs) -> Result<u8, Failure> {
     let (_client, lock) = lock(&wanted.lock, None)?;
     let key = &wanted.lock.shown;
-    // Handle signals only from here on, since a signal must still end tenure while it waits for a
-    // password from a pipe.
+    // Install the signal handlers only after creating the client. Creating it may block on reading
+    // a password from a pipe, and a signal must still end tenure then.
     let mut events = Events::watch().map_err(cannot_watch)?;
     let began = Moment::now();
     let end = wanted.longest.map(|longest| began + longest);
@@ -53,8 +53,8 @@ pub(crate) fn wait(wanted: &WaitArgs) -> Result<u8, Failure> {
                 }
             }
             Some(Err(InspectError::Config { error, .. })) => return Err(of_config(&error)),
-            // Without a limit, only a server that has answered before is waited for: otherwise its
-            // address may be wrong.
+            // Retry after a transient error. If the wait has no time limit, retry only if a server
+            // has answered before, since the address may be wrong otherwise.
             Some(Err(error)) => {
                 was_reached |= was_held || is_not_ready(&error);
                 if is_over || !(was_reached || end.is_some()) || !may_end(&error) {
@@ -75,7 +75,7 @@ pub(crate) fn wait(wanted: &WaitArgs) -> Result<u8, Failure> {
     }
 }
 
-/// Whether this error may be transient, so that it can end without a change of settings.
+/// Whether this error may be transient, so that a retry can succeed without a change of settings.
 pub(super) fn may_end(error: &InspectError) -> bool {
     matches!(error, InspectError::Unanswered(nodes) if nodes.iter().any(NodeError::is_retryable))
 }

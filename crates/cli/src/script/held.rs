@@ -74,8 +74,8 @@ pub(crate) fn release(wanted: &ReleaseArgs) -> Result<u8, Failure> {
 /// The failure if the token does not hold the lock. Checks whether another client does.
 fn not_ours(lock: &Lock, token: &Token, what: &str, key: &str) -> Failure {
     match lock.inspect() {
-        // Other shares do not mean that the lock was taken over: they may have been there all
-        // along.
+        // The token's share is gone and other shares hold the lock. Report "no longer held" rather
+        // than a takeover, since those shares may have been there all along.
         Ok(inspection) if inspection.shares.is_some() && token.share().is_some() => {
             nobodys(what, key)
         }

@@ -12,7 +12,8 @@ use crate::{
     output::show,
 };
 
-/// Declares that servers have forgotten no lock that is held, and prints the result for each.
+/// Declares that the servers have lost no held lock, so that they may grant locks at once. Prints
+/// the result for each server.
 ///
 /// # Errors
 ///

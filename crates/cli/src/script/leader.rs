@@ -34,7 +34,7 @@ pub(crate) fn leader(wanted: &LeaderArgs) -> Result<u8, Failure> {
     Ok(if leader.is_some() { 0 } else { exit::NO })
 }
 
-/// Prints this leader and each later one, until nobody reads.
+/// Prints this leader and each later one, until the pipe of standard output is closed.
 fn follow(
     wanted: &LeaderArgs,
     mut observer: blocking::Observer,
@@ -50,7 +50,7 @@ fn follow(
     }
 }
 
-/// Waits for the next change, also through an outage, which it reports once.
+/// Waits for the next change of leader. During an outage it keeps retrying, and prints one message.
 fn next_change(
     wanted: &LeaderArgs,
     observer: &mut blocking::Observer,

@@ -1,5 +1,5 @@
-//! The subcommands that run no command and answer by their output and exit code: those that hold,
-//! take over or inspect one lock, and `ping`, `doctor` and `init`, which concern the servers.
+//! The subcommands that run no child command, and answer by their output and exit code. Most of
+//! them hold, take over or inspect one lock, while `ping`, `doctor` and `init` concern the servers.
 
 mod acquire;
 mod doctor;

@@ -23,7 +23,8 @@ pub(crate) fn retire(wanted: &LockArgs) -> Result<u8, Failure> {
     let what = format!("could not retire the job {key}");
     let lock = blocking_lock(wanted)?;
     let last_run = lock.last_run().map_err(|error| indeterminate(&what, &error))?;
-    // Forced, since a forgotten host may have run the job after an earlier retirement.
+    // Force the run, since the period "retired" may already be done: a forgotten host may have run
+    // the job again after an earlier retirement.
     let period = Period::named("retired").keep(KEEP).force();
     let found = lock.once(&period).map_err(|error| match error {
         AcquireError::Config { error, .. } => of_config(&error),
@@ -35,7 +36,8 @@ pub(crate) fn retire(wanted: &LockArgs) -> Result<u8, Failure> {
         return Err(failure.hint("retry when the run has ended; tenure status names the holder"));
     };
     run.succeed().map_err(|error| indeterminate(&what, &error))?;
-    // Not an error: a job whose record has vanished must be retired too.
+    // Only warn if there was no last run, since it must be possible to retire a job whose record
+    // has vanished.
     if last_run.is_none() {
         print_message(&format!(
             "{key} is retired, but had no record of a run; unless it is an election, check the key"
@@ -44,6 +46,6 @@ pub(crate) fn retire(wanted: &LockArgs) -> Result<u8, Failure> {
     Ok(0)
 }
 
-/// How long the record of the period "retired" is kept. It must last as long as the record of the
-/// last run, since only it tells a retirement from a real success.
+/// How long the record of the period "retired" is kept. It must last as long as the job's last-run
+/// record, which without it would look like a real success.
 const KEEP: Duration = Duration::from_secs(7 * 86_400);

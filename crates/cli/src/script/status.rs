@@ -50,8 +50,8 @@ pub(crate) fn status(wanted: &StatusArgs) -> Result<u8, Failure> {
     }
     let (mut inspection, nodes, last_run) = asked(&lock, wanted.allow_stale);
     let nodes = nodes.map_err(failed)?;
-    // List the servers only for a quorum, or if one has shortcomings: a single server always grants
-    // locks.
+    // List the servers only for a quorum, or if one has shortcomings. Otherwise the list says
+    // nothing, since a single server is never closed as a quorum's may be.
     let names_the_servers =
         nodes.len() > 1 || nodes.iter().any(|node| !shortcomings(node).is_empty());
     let nodes = if names_the_servers { nodes } else { Vec::new() };
@@ -90,7 +90,8 @@ pub(crate) fn status(wanted: &StatusArgs) -> Result<u8, Failure> {
 /// The last run of the job that the lock protects, if there was one.
 type LastRun = Result<Option<PastRun>, InspectError>;
 
-/// The judgement, and why the last run is unknown although the lock is known.
+/// Judges the lock and its job. Also returns the error if the lock could be read, but its last run
+/// could not.
 fn judged(
     lock: &Lock,
     inspection: Result<&Inspection, &InspectError>,
@@ -119,8 +120,8 @@ fn judged(
     (Judgement::of(Ok(inspection), last_run, schedule), error)
 }
 
-/// Replaces the inspection of a lock that has just been granted by a later one. Returns whether the
-/// lock has changed hands in between.
+/// If the lock has just been granted, inspects it again after a pause, and replaces `inspection`.
+/// Returns whether the lock has changed hands in between.
 fn look_again(lock: &Lock, allow_stale: bool, inspection: &mut Inspection) -> bool {
     if !was_granted_within(inspection, SECOND_LOOK) {
         return false;
@@ -144,7 +145,8 @@ fn read_queue(
     inspection: &mut Inspection,
     is_changing_hands: bool,
 ) -> Option<bool> {
-    // A hand-over may empty the queue of an overloaded lock for a moment.
+    // An empty queue means no overload, unless the lock is changing hands: a hand-over may empty
+    // the queue of an overloaded lock for a moment.
     if inspection.waiting? == 0 && !is_changing_hands {
         return Some(false);
     }

@@ -38,8 +38,8 @@ impl Standard {
     ///
     /// # Errors
     ///
-    /// An error of the operating system. It is EBADF if the descriptor was closed when tenure was
-    /// started, since Rust's runtime has replaced it by `/dev/null`.
+    /// An error of the operating system. If the descriptor was closed when tenure started, the
+    /// error is EBADF, although Rust's runtime has replaced the descriptor by `/dev/null`.
     pub(crate) fn write_all(self, mut bytes: &[u8]) -> io::Result<()> {
         let output = io::stdout();
         let error = io::stderr();
@@ -73,8 +73,9 @@ fn wait_until_writable(to: BorrowedFd<'_>) -> io::Result<()> {
 
 /// Duplicates an inherited descriptor as a file.
 ///
-/// The command does not inherit it, unless it is a standard descriptor. Otherwise a reader of the
-/// report would have to wait for the command's background processes.
+/// Unless it is a standard descriptor, it is also marked close-on-exec. If the command inherited
+/// it, a program that reads the report would have to wait for the command's background processes to
+/// close it.
 ///
 /// # Errors
 ///

@@ -62,8 +62,8 @@ pub(super) fn restore() -> io::Result<()> {
     Ok(())
 }
 
-/// Signals whose disposition is changed by Rust's runtime or by tenure, and would stay changed or
-/// be reset after `exec`.
+/// The signals whose disposition must be restored for the command. Rust's runtime or tenure changes
+/// them, and `exec` would not bring back the inherited setting.
 const CHANGED: [i32; 3] = [libc::SIGPIPE, libc::SIGCHLD, libc::SIGXFSZ];
 
 /// Runs before the runtime starts, like a constructor in C++.

@@ -1,7 +1,7 @@
 //! Replacements for what only Linux offers.
 //!
-//! * Processes that leave the command's group are not found, so they survive a stop and the loss of
-//!   a lease, and run on while the job is stopped.
+//! * Processes that leave the command's process group are not found. They survive a signal that
+//!   ends the command and the loss of a lease, and keep running while the shell job is suspended.
 //! * The command survives if tenure is killed.
 //! * An inner `tenure run` does not know when an outer one will kill it, so its lock ends with its
 //!   TTL.

@@ -38,14 +38,16 @@ pub(crate) enum Recipients {
     Job,
 }
 
-/// Stops the recipients, as Ctrl-Z does, until somebody continues them.
+/// Suspends the recipients, as Ctrl-Z does, until somebody sends them SIGCONT.
 ///
-/// Returns at once if the kernel refuses, because nobody could continue the group.
+/// Returns at once if the kernel discards the signal, as it does for an orphaned process group,
+/// which no shell could resume.
 pub(crate) fn stop(recipients: Recipients, signal: i32) {
     let signal = match signal {
         libc::SIGTTIN => Signal::TTIN,
         libc::SIGTTOU => Signal::TTOU,
-        // SIGSTOP would also stop a group that nobody can continue.
+        // Use SIGTSTP, since SIGSTOP would also suspend an orphaned process group, which no shell
+        // could resume.
         _ => Signal::TSTP,
     };
     raise(recipients, signal);
@@ -58,7 +60,8 @@ pub(crate) fn interrupt(recipients: Recipients) {
     }
 }
 
-/// Sends a signal. For this process, it has the effect that it has without a handler.
+/// Sends a signal to the recipients. This process's handler is removed meanwhile, so the signal has
+/// its default effect here.
 fn raise(recipients: Recipients, signal: Signal) {
     receive(&[signal.as_raw()]);
     // SAFETY: zeroed is a valid `sigaction` and means SIG_DFL without flags; both live through the
@@ -82,7 +85,8 @@ pub(crate) fn receive(signals: &[i32]) {
     change_mask(libc::SIG_UNBLOCK, signals);
 }
 
-/// Lets this thread write to a terminal that stops background processes when they write.
+/// Blocks SIGTTOU, so that this thread can write to the terminal from the background without being
+/// suspended.
 pub(crate) fn block_terminal_stops() {
     change_mask(libc::SIG_BLOCK, &[libc::SIGTTOU]);
 }
@@ -100,8 +104,8 @@ fn change_mask(how: i32, signals: &[i32]) {
     }
 }
 
-/// Makes a write beyond the file size limit fail. By default it would kill this process, whose lock
-/// would remain.
+/// Ignores SIGXFSZ, so that a write beyond the file size limit only fails. By default the signal
+/// would kill this process, and leave its lock held.
 pub(crate) fn outlive_file_limits() {
     // SAFETY: ignoring a signal runs no code.
     unsafe { libc::signal(libc::SIGXFSZ, libc::SIG_IGN) };

@@ -1,4 +1,5 @@
-// Asks the dashboard for its last sample. No request reaches the servers that hold the locks.
+// Fetches the latest sample from the dashboard's HTTP server. These requests are not passed on to
+// the servers that hold the locks.
 
 /** @import { Route } from "./route.js" */
 
@@ -174,8 +175,8 @@
 /** @typedef {{ locks: Locks, servers: Servers, detail: Detail | null }} Sample */
 
 /**
- * The number of rows on a page of the table. The dashboard filters and sorts, so it sends no more
- * than these.
+ * The number of rows on a page of the table. The dashboard's HTTP server filters and sorts the
+ * rows, and sends only one page.
  */
 export const PAGE_SIZE = 100;
 
@@ -212,7 +213,8 @@ export async function fetchSample(route) {
  * @param {Record<string, string>} parameters
  */
 async function get(path, parameters) {
-  // Unlike the base of the document, `location` has no user and password, which `fetch` refuses.
+  // Resolve the path against `location`. The document's base URL may contain a user and a password,
+  // and `fetch` refuses such URLs.
   const url = new URL(path, location.href);
   url.search = String(new URLSearchParams(Object.entries(parameters).filter(([, value]) => value)));
   const response = await fetch(url, { signal: AbortSignal.timeout(TIME_LIMIT_MS) });

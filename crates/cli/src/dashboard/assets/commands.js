@@ -40,7 +40,8 @@ export async function copy(button) {
   try {
     await navigator.clipboard.writeText(code.textContent);
   } catch {
-    // Only pages of localhost or with HTTPS may use the clipboard.
+    // Only pages on localhost or with HTTPS may use the clipboard, so select the text for the user
+    // to copy.
     getSelection()?.selectAllChildren(code);
     isCopied = false;
   }

@@ -138,7 +138,7 @@ function claim({ holder: label, permits, limit }, time) {
 }
 
 /**
- * The key of a lock that the dashboard says nothing about.
+ * Decodes a key from hex, for the title of a lock that is missing from the dashboard's answer.
  * @param {string} hex
  */
 function decoded(hex) {

@@ -80,7 +80,8 @@ export function update(shown, wanted) {
 }
 
 /**
- * The children in their order, each under its `id`, or else its tag and position among those tags.
+ * Maps an identity to each child node, in document order. The identity consists of the tag, the
+ * `id`, and the position among the siblings that share both.
  * @param {Element} parent
  */
 function byIdentity(parent) {

@@ -37,7 +37,8 @@ export function duration(ms) {
 }
 
 /**
- * A time between samples. It is rounded, since it differs a little each time.
+ * Formats the time between samples. Short times are rounded to half a second, since the measured
+ * value varies a little.
  * @param {number} ms
  */
 export function interval(ms) {
@@ -65,7 +66,8 @@ export function name(text) {
 }
 
 /**
- * An error message. It may quote others, so it is isolated and escaped like a name.
+ * An element for an error message. The message may contain untrusted text, so it is escaped and
+ * isolated as in `name`.
  * @param {string} text
  */
 export function errorMessage(text) {
@@ -114,7 +116,7 @@ export function isHeld(lock) {
 }
 
 /**
- * The strongest sign of demand for a lock, if it shows any.
+ * Returns "overloaded" or else "changing_hands" if that describes the lock, and otherwise `null`.
  * @param {Lock} lock
  */
 export function activity(lock) {
@@ -125,7 +127,8 @@ export function activity(lock) {
 }
 
 /**
- * Whether an election has a leader. Other locks have no such mark.
+ * Returns "leader" or "no_leader" for an election. Returns `null` for any other lock, or if the
+ * lock's state is unknown.
  * @param {Lock} lock
  */
 export function leadership(lock) {
@@ -146,7 +149,7 @@ export function ttl(lock) {
 }
 
 /**
- * A word with a colour and a shape, both of which the style sheet gives to `tone`.
+ * A badge that shows `word`. The style sheet chooses its colour and shape by `tone`.
  * @param {string} tone
  * @param {string} word
  */

@@ -29,7 +29,7 @@ function press(key) {
     case "ArrowUp":
       return Boolean(row) && focus(row?.previousElementSibling?.querySelector("a") ?? filter);
     case "Escape":
-      // In the filter, the browser clears the text.
+      // While the filter has the focus, leave Escape to the browser, which clears the text.
       return focused !== filter && closeDetail();
     default:
       return false;

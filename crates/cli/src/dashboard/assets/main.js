@@ -46,7 +46,7 @@ async function refresh() {
   timer = setTimeout(refresh, POLL_MS);
   const matched = answer.sample?.locks.matched;
   if (matched && answer.sample?.locks.locks.length === 0) {
-    // The table has become shorter than this page.
+    // The table has shrunk and this page no longer exists, so go to the last page.
     location.replace(link(route, { page: String(Math.ceil(matched / PAGE_SIZE)) }));
     return;
   }
@@ -71,7 +71,7 @@ function draw() {
   if (page) {
     update(page, html("div", { id: "page" }, header(route, knowledge), main));
   }
-  // A row loses the focus when the sorting moves it.
+  // Restore the focus, which a row loses when the sorting moves it.
   if (focused instanceof HTMLElement && focused !== document.activeElement) {
     focused.focus({ preventScroll: true });
   }
@@ -85,7 +85,8 @@ function draw() {
 function tableView(route) {
   const { sample } = knowledge;
   const known = sample?.locks.counts ? sample.locks : null;
-  // The rows of one table must not appear under the headings of the other.
+  // After a switch between locks and jobs, hide the table until the new rows arrive. The old rows
+  // would appear under the wrong headings.
   const isOfThisTable = tableOf(answered.view) === tableOf(route.view);
   return [
     filters(route, known?.counts ?? null),
@@ -105,7 +106,8 @@ function serversView() {
 }
 
 /**
- * The focus goes to a detail that has opened, and back to its row when it has closed.
+ * Moves the focus to a lock's detail pane when it opens, and back to the lock's row when it closes.
+ * Scrolls to the table when the page number changes.
  * @param {Route} before
  * @param {Route} route
  */
@@ -144,7 +146,7 @@ function onInput({ target }) {
   if (target instanceof HTMLInputElement) {
     // Replace the history entry, or each typed letter would be a step in the history.
     location.replace(link(current(), { filter: target.value, page: "1" }));
-    // The links must have the new filter before the answer comes.
+    // Redraw without waiting for the answer, so that the page's links already carry the new filter.
     draw();
   }
 }

@@ -51,7 +51,8 @@ const HOME = {
 };
 
 /**
- * The route in the URL. Anybody can type one, so what is not valid counts as absent.
+ * Reads the route from the URL. Users can edit the URL, so an invalid value is replaced by its
+ * default.
  * @returns {Route}
  */
 export function current() {

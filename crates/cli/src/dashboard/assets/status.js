@@ -1,4 +1,4 @@
-// The head of the page, and whether what it shows is current.
+// The page's header, and the notice that says when its data is not current.
 
 import { html } from "./dom.js";
 import { badge, count, duration, errorMessage, name } from "./format.js";
@@ -89,7 +89,7 @@ function mark(trouble, counts) {
 }
 
 /**
- * Says what is unknown and why, unless all is known.
+ * Returns the notice that says which data is unknown and why, or `null` if the status is "live".
  * @param {Route} route
  * @param {Knowledge} knowledge
  */
@@ -108,10 +108,11 @@ export function outage(route, knowledge) {
   return html(
     "section",
     { id: "outage", class: "card", "data-tone": status },
-    // An alert is read aloud whenever it changes, so the running time is outside of it.
+    // Screen readers announce an alert whenever it changes, so keep the outage's ticking duration
+    // outside of it.
     html("div", { role: "alert" }, html("h2", {}, title), html("p", {}, meaning)),
-    // The link comes before the texts that change. Below them, it would move while the user tries
-    // to tap it.
+    // Put the link above the texts that change. Below them, it would move while the user tries to
+    // tap it.
     leadsToFindings &&
       html(
         "p",

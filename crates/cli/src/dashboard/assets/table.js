@@ -31,7 +31,10 @@ import { COLUMNS, SORTS, STATES, link, tableOf } from "./route.js";
  */
 const LARGEST_FIRST = ["held", "waiting", "longest_wait"];
 
-/** These states get a filter only while a lock is in them. */
+/**
+ * The states whose filter button is hidden unless a lock is in that state, or the filter is
+ * selected.
+ */
 const RARE = ["unknown", "blocked", "overloaded", "changing_hands", "no_expiry", "cooling_down"];
 
 /**

@@ -13,8 +13,8 @@ const COLOURS = 5;
 const LANE = 22;
 
 /**
- * How much later the estimated start of the dashboard must be to count as a restart, and not as a
- * delayed answer.
+ * If the dashboard's estimated start time moves later by more than this, the dashboard has
+ * restarted. A smaller shift is put down to a delayed answer.
  */
 const RESTART_MS = 5000;
 
@@ -117,7 +117,8 @@ function change(span, time, colour) {
       holder(span) ?? nobody,
       span.overloaded && badge("overloaded", texts.states.overloaded),
     ),
-    // A single sample says nothing about the length of a hold.
+    // A span has length 0 if a single sample saw it and a gap follows. That says nothing about the
+    // length of the hold, so show it as unknown.
     html("span", { class: "note" }, duration(lengthMs(span) || null)),
     waiting > 0 &&
       html(
@@ -131,8 +132,8 @@ function change(span, time, colour) {
 }
 
 /**
- * The time of an answer by the clock of the browser. It is derived from one start, since times on
- * the page would otherwise flicker with the delay of each answer.
+ * Returns the time of an answer by the browser's clock: the dashboard's remembered start time plus
+ * its uptime. With `Date.now()`, the times on the page would flicker with the delay of each answer.
  * @param {Detail} detail
  */
 function timeOfAnswer({ uptime_ms: uptimeMs }) {

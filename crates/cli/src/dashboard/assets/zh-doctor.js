@@ -1,4 +1,5 @@
-// The report of `tenure doctor` in Chinese, by its stable ids. What has no text here stays English.
+// Translates the report of `tenure doctor` into Chinese, by the stable ids of its parts. A part
+// without a translation stays in English.
 
 /** @import { Crash, Finding, Guarantee } from "./api.js" */
 

@@ -1,6 +1,7 @@
-//! The rules of stopping: what happens to the processes that an ended command has left.
+//! Decides what happens to the processes that remain after the command has ended.
 //!
-//! Snapshots, signals and the time go in, and actions come out. The supervisor does all I/O.
+//! This module does no I/O. It takes process snapshots, signals and the time, and returns actions
+//! for the supervisor to carry out.
 
 #[cfg(test)]
 #[cfg(all(target_os = "linux", not(tenure_portable)))]
@@ -20,7 +21,8 @@ use crate::{
     system::{Moment, ProcessInfo},
 };
 
-/// What the supervisor must do. Without [`Action::Wait`], it then releases the lock.
+/// An action for the supervisor. Unless the actions include [`Action::Wait`], the supervisor then
+/// releases the lock.
 #[derive(Debug)]
 pub(super) enum Action<'a> {
     SignalCommandGroup(i32),
@@ -33,9 +35,10 @@ pub(super) enum Action<'a> {
 /// Decides whether the lock is kept for the processes that the command has left behind, and which
 /// signals they get.
 ///
-/// A *stop* is a signal that ends the command, such as SIGTERM. It ends a wrapper such as
-/// `npm start` at once, while the wrapper's worker still drains, and that is work under the lock.
-/// After any other end, the leftover processes are in the background, as under a shell.
+/// A *stop* is a signal that ends the command, such as SIGTERM. A wrapper such as `npm start` dies
+/// of it at once, while its worker is still shutting down, so the lock must be kept for the worker.
+/// If the command ends in any other way, the leftover processes are treated as background jobs, as
+/// under a shell.
 #[derive(Debug, Default)]
 pub(super) struct Leftovers {
     has_terminal: bool,
@@ -49,9 +52,9 @@ pub(super) struct Leftovers {
     has_forwarded_term: bool,
     /// The leaders of other process groups to which the terminating signal was passed on.
     signalled: HashSet<Pid>,
-    /// For each forwarded signal, the groups without a leader that it has yet to reach.
+    /// For each forwarded signal, the process groups without a leader that have yet to be sent it.
     leaderless: HashMap<i32, Vec<LeaderlessGroup>>,
-    /// How often Ctrl-C has reached tenure itself. While the command runs, only the first counts.
+    /// How often Ctrl-C has reached tenure itself. All presses while the command runs count as one.
     ctrl_c_count: u32,
     /// Whether a second Ctrl-C has already caused SIGTERM to be sent.
     was_terminated: bool,
@@ -60,15 +63,16 @@ pub(super) struct Leftovers {
     was_announced: bool,
 }
 
-/// A group that had lost its leader before a signal was forwarded, as it was at that time.
+/// A process group whose leader had already exited when a signal was forwarded to the command.
 ///
-/// A later snapshot would not do: a leader may have died of a signal that its whole group got, and
-/// many programs remove their handler at the first signal.
+/// It is recorded just before the signal is sent, since a later snapshot would mislead. By then, a
+/// leader may have died of a signal that its whole group got, and many programs remove their
+/// handler at the first signal.
 #[derive(Debug)]
 struct LeaderlessGroup {
     id: i32,
-    /// Whether the command had a handler for the signal, and so may have passed it on. Bash runs
-    /// its EXIT trap, and still dies of the signal.
+    /// Whether the command had a handler for the signal, and so may have passed it on. That is
+    /// possible even if the command died of the signal, as Bash does after running its EXIT trap.
     command_may_pass_on: bool,
     /// Whether a member could receive the signal and live on to finish its work: it has a handler,
     /// or systemd may have signalled it.
@@ -84,10 +88,11 @@ impl Leftovers {
         self.received.insert(signal);
     }
 
-    /// Notes the groups without a leader, just before the running command gets a signal.
+    /// Records the process groups that have no leader. Call it just before the running command is
+    /// sent `signal`.
     pub(super) fn record_groups(&mut self, signal: i32, command: &ProcessInfo, before: &Remaining) {
-        // A group that the command shares with tenure seems to have no leader, and has already
-        // received the signal from the terminal.
+        // Record nothing if the command shares tenure's process group. That group would seem to
+        // have no leader, and it has already received the signal from the terminal.
         if before.shares_group {
             return;
         }
@@ -99,9 +104,9 @@ impl Leftovers {
         self.leaderless.entry(signal).or_insert_with(|| groups.collect());
     }
 
-    /// Notes a signal that all orphaned groups get after the command's end. The leaderless groups
-    /// are then no longer owed this signal, nor any other if it is SIGTERM, so that no group is
-    /// told twice to end.
+    /// Records that all orphaned process groups are sent `signal` after the command's end. So that
+    /// no group is told twice to end, this cancels the pending delivery of that signal to
+    /// leaderless groups. SIGTERM cancels all pending deliveries.
     pub(super) fn record_further_signal(&mut self, signal: i32) {
         self.leaderless.retain(|stop, _| signal != *stop && signal != SIGTERM);
     }
@@ -111,7 +116,8 @@ impl Leftovers {
     }
 
     /// Records a Ctrl-C that tenure itself has received. Returns whether to forward it as an
-    /// ordinary SIGINT, rather than to escalate in order to end the wait.
+    /// ordinary SIGINT. A repeated Ctrl-C after the command's end is not forwarded, since it
+    /// escalates to SIGTERM or SIGKILL.
     pub(super) fn record_ctrl_c(&mut self, witnessed_ctrl_c: u32, has_ended: bool) -> bool {
         let is_first = self.ctrl_c_count + witnessed_ctrl_c == 0;
         if is_first || has_ended {
@@ -145,7 +151,8 @@ impl Leftovers {
             actions.push(Action::WatchForCtrlC);
             if !mem::replace(&mut self.was_announced, true) {
                 actions.push(Action::Print(self.announcement(&remaining.workers)));
-                // A stopped process would never act on the signal.
+                // Send SIGCONT, since a suspended process would never act on the terminating
+                // signal.
                 actions.extend(signal_orphaned_groups(remaining, SIGCONT));
             }
             actions.push(Action::Wait);
@@ -167,8 +174,9 @@ impl Leftovers {
         actions
     }
 
-    /// The signals that have ended the command. A wrapper may exit with any code after SIGTERM or
-    /// SIGINT, but another signal may have meant a reload.
+    /// Returns the received signals that are taken to have ended the command. SIGTERM and SIGINT
+    /// always qualify, since a wrapper may exit with any code after them. Another signal may have
+    /// meant a reload, so it qualifies only if the command died of it.
     fn stops(&self, end: CommandEnd) -> impl Iterator<Item = i32> {
         let is_stop = move |signal: &i32| {
             matches!(*signal, SIGTERM | SIGINT) || end == CommandEnd::Signal(*signal)
@@ -176,39 +184,46 @@ impl Leftovers {
         self.received.iter().copied().filter(is_stop)
     }
 
-    /// Whether these workers are expected to end, because of a signal that has ended the command.
-    /// Only Linux lists them.
+    /// Whether the remaining processes are expected to exit, because of a signal that has ended the
+    /// command. Only Linux can list these processes.
     pub(super) fn are_stopping(&self, remaining: &Remaining, end: CommandEnd) -> bool {
         let workers = &remaining.workers;
         self.stops(end).any(|signal| {
             if signal == SIGTERM || self.is_single_child {
                 return true;
             }
-            // An interactive shell outlives a Ctrl-C, which was not meant for its background jobs.
+            // The command succeeded and its process group is empty, as when an interactive shell
+            // exits. An earlier Ctrl-C was not meant for that shell's background jobs, so do not
+            // wait for them.
             if end == CommandEnd::Status(0) && !remaining.has_group {
                 return false;
             }
-            // A script's background jobs ignore SIGINT and SIGQUIT, and those of `nohup` SIGHUP.
+            // Do not wait if all workers ignore the signal. A script's background jobs ignore
+            // SIGINT and SIGQUIT, and jobs under `nohup` ignore SIGHUP.
             workers.is_empty() || workers.iter().any(|worker| !worker.ignores(signal))
         })
     }
 
-    /// Passes the signal that ended the command on to the process groups that it has missed. A
-    /// second signal could cut a worker's draining short, so in doubt a process gets none.
+    /// Passes the signal that ended the command on to the process groups that have not received it.
+    /// A process that may have received it is left alone, since a second signal could cut its
+    /// graceful shutdown short.
     fn pass_stop_on<'a>(&mut self, remaining: &'a Remaining, end: CommandEnd) -> Vec<Action<'a>> {
         let signal = match end {
             _ if self.has_forwarded_term => SIGTERM,
             CommandEnd::Signal(signal) if signal != SIGTERM => signal,
             _ => return Vec::new(),
         };
-        // If the command has no group of its own, other signals were forwarded to all descendants.
+        // If the command shares tenure's process group, every signal except SIGINT and SIGQUIT has
+        // already been forwarded to all descendants.
         let has_missed_groups = !remaining.shares_group || matches!(signal, SIGINT | SIGQUIT);
         if self.is_single_child || !self.received.contains(&signal) || !has_missed_groups {
             return Vec::new();
         }
         let mut recipients = Vec::new();
         for leader in remaining.orphaned_leaders() {
-            // A command that has caught the signal may have passed it on. `timeout` ignores a repeat.
+            // A command that caught the signal may have passed it on already. So signal this leader
+            // only if the command died of the signal, or if the leader is `timeout`, which ignores
+            // a repeat.
             let is_harmless = end == CommandEnd::Signal(signal) || leader.name == "timeout";
             if !is_harmless || !self.signalled.insert(leader.pid) {
                 continue;
@@ -227,21 +242,22 @@ impl Leftovers {
         recipients.into_iter().map(|one| Action::Signal(one, signal)).collect()
     }
 
-    /// Returns the leaderless groups that must get the terminating signal now. Each is returned
-    /// once.
+    /// Returns the process groups without a leader that must get the terminating signal now. Each
+    /// is returned only once.
     fn take_leaderless_groups(
         &mut self,
         remaining: &Remaining,
         end: CommandEnd,
         signal: i32,
     ) -> Vec<i32> {
-        // Signal none if the command succeeded: its exit code would hide that a background writer
-        // was cut short.
+        // Signal no group if the command exited with 0: that exit code would hide that a background
+        // process was cut short while writing.
         if end == CommandEnd::Status(0) {
             return Vec::new();
         }
-        // Leaderless groups come last, since a draining script may still use its tunnel, and then
-        // stop the tunnel itself.
+        // Signal leaderless groups only after the processes that already got the signal have
+        // exited. A script that is shutting down may still use a background helper, such as a
+        // tunnel, and then end that helper itself.
         let is_draining = |one: &ProcessInfo| {
             let has_got_stop =
                 one.group == remaining.command.as_raw_pid() || self.signalled.contains(&one.pid);

@@ -1,4 +1,5 @@
-//! Passes the time at which an outer `tenure run` kills its descendants to inner ones.
+//! Lets a `tenure run` tell the runs nested inside it when it will kill them, so that they can
+//! release their locks first.
 
 use std::{
     env,
@@ -16,8 +17,8 @@ use crate::system::Moment;
 /// The file in which a `tenure run` publishes the time at which it will kill its descendants.
 ///
 /// That time is unknown until the lease is lost, so an environment variable cannot contain it.
-/// Instead the variable contains the path of a file in memory, in `/proc`, together with those of
-/// all outer runs.
+/// Instead, `TENURE_DEADLINES` lists the `/proc` path of this in-memory file, after the paths of
+/// all outer runs' files.
 #[derive(Debug)]
 pub(crate) struct Deadline(Option<File>);
 
@@ -72,7 +73,7 @@ impl Deadline {
     }
 }
 
-/// The beginning of the line, which proves that it is the right file.
+/// The beginning of the line. Checking it guards against reading an unrelated file.
 const MARK: &str = "tenure kills at ";
 
 /// The length of the line: the mark, 20 digits and a newline.

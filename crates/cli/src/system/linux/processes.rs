@@ -1,8 +1,9 @@
 //! Finds this process's descendants in `/proc`.
 //!
-//! Processes that leave the command's group are found by their parents. Tenure is a child
-//! subreaper, so orphans become its own children. It lists children until it finds no new one, and
-//! signals by pidfd, so a reused process id is safe.
+//! Descendants are found through their parents, even if they leave the command's process group.
+//! Tenure is a child subreaper, so orphans become its own children. It lists children until it
+//! finds no new one. It signals by pidfd, so that a signal cannot hit another process that has
+//! reused the id.
 
 use std::{
     collections::{HashMap, HashSet},
@@ -20,7 +21,7 @@ use tenure_core::Shown;
 
 /// Makes this process the parent of all its orphaned descendants, so that it can find them.
 pub(crate) fn adopt_orphans() {
-    // Requires Linux 3.4. Otherwise daemonised processes are not found.
+    // This fails before Linux 3.4, and daemonised processes are then not found.
     _ = set_child_subreaper(Some(getpid()));
 }
 
@@ -48,8 +49,8 @@ pub(crate) struct ProcessInfo {
     ignored_signals: u64,
     /// One bit for each standard signal that the process catches.
     caught_signals: u64,
-    /// One bit for each standard signal that the process blocks, either to wait for it, or only
-    /// while it forks.
+    /// One bit for each standard signal that the process blocks. It may do so to wait for the
+    /// signal, or just briefly while it forks.
     blocked_signals: u64,
     /// The start time, which distinguishes it from a later process with the same id.
     started: u64,
@@ -99,7 +100,8 @@ impl ProcessInfo {
         self.caught_signals & (1 << (signal - 1)) != 0
     }
 
-    /// Whether this standard signal has its default action.
+    /// Whether this standard signal would have its default action: it is not ignored, caught or
+    /// blocked.
     pub(crate) const fn dies_of(&self, signal: i32) -> bool {
         (self.ignored_signals | self.caught_signals | self.blocked_signals) & (1 << (signal - 1))
             == 0
@@ -124,8 +126,8 @@ impl ProcessInfo {
         let sent = match handle {
             Ok(handle) => pidfd_send_signal(handle, signal),
             Err(Errno::SRCH) => return Ok(()),
-            // Linux before 5.3, or no descriptor available. The id still belongs to the process, as
-            // far as can be known.
+            // No pidfd could be opened: Linux is older than 5.3, or no descriptor is available.
+            // Signal by process id, which the check above has just matched to this process.
             Err(_) => kill_process(self.pid, signal),
         };
         match sent {
@@ -139,13 +141,14 @@ impl ProcessInfo {
 /// Empty if `/proc` does not show them.
 pub(crate) fn descendants(without: &[ProcessInfo]) -> Vec<ProcessInfo> {
     let own = getpid();
-    // The /proc of another PID namespace shows other processes with our ids.
+    // Give up if `/proc` belongs to another PID namespace, where the same ids name other processes.
     let of_self = fs::read_link("/proc/self").ok();
     let named = of_self.as_deref().and_then(|name| name.to_str()?.parse().ok());
     if named != Some(own.as_raw_nonzero().get()) {
         return Vec::new();
     }
-    // A kernel without CONFIG_PROC_CHILDREN lacks these files.
+    // Check whether the kernel lists each process's children, which needs `CONFIG_PROC_CHILDREN`.
+    // If not, all processes are scanned below.
     let has_lists = fs::File::open(format!("/proc/{own}/task/{own}/children")).is_ok();
     let mut found: Vec<ProcessInfo> = Vec::new();
     let mut met: HashSet<Pid> = HashSet::new();
@@ -192,7 +195,7 @@ fn listed_children(parent: Pid) -> Vec<Pid> {
     pids.flatten().collect()
 }
 
-/// The children of each process, from the parents that all processes on the host name.
+/// Maps each process to its children, by reading the parent of every process on the host.
 fn children_by_parent() -> HashMap<Pid, Vec<Pid>> {
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
     let pids = entries.filter_map(|entry| Pid::from_raw(entry.file_name().to_str()?.parse().ok()?));

@@ -1,7 +1,8 @@
 //! The two signals that the C library reserves for its threads and does not let programs use.
 //!
-//! The library handles them once there are threads, so they would no longer be ignored after
-//! `exec`.
+//! The C library installs handlers for them once there are threads, and `exec` resets a handled
+//! signal to its default. So if tenure inherited them as ignored, this module ignores them again
+//! for the command, with raw system calls.
 #![expect(unsafe_code, reason = "signals past the C library")]
 
 use std::{ops::RangeInclusive, ptr};

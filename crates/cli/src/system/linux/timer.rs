@@ -21,8 +21,8 @@ pub(crate) fn since_start() -> Duration {
     Duration::try_from(clock_gettime(ClockId::Boottime)).unwrap_or_default()
 }
 
-/// A timer on the lease clock. The time limit of `poll` stops while the machine is suspended, so a
-/// command would survive its lease by that time.
+/// A timer on the lease clock, which keeps running while the machine is suspended. The timeout of
+/// `poll` does not, so with it a command would outlive its lease by the time of the suspension.
 #[derive(Debug)]
 pub(crate) struct SystemTimer(OwnedFd);
 
