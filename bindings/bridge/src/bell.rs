@@ -1,4 +1,5 @@
-//! Tells the host that a call can make progress, without waiting for the host.
+//! Tells the host language (Python or Node.js) that a call can make progress, without waiting for
+//! it.
 
 use std::{
     fmt, mem,
@@ -18,9 +19,9 @@ pub struct Bell {
 }
 
 impl Bell {
-    /// Creates a bell that calls `ring` at every wake. This suits a host in which a signal can
-    /// raise an exception between a ring and [`take_woken`](Self::take_woken): the next ring makes
-    /// up for the missed one.
+    /// Creates a bell that calls `ring` at every wake. Use it if a signal handler's exception can
+    /// keep the host from calling [`take_woken`](Self::take_woken) after a ring. The next ring then
+    /// makes up for the missed one.
     pub fn new(ring: impl Fn() + Send + Sync + 'static) -> Arc<Self> {
         Self::with(Box::new(ring), false)
     }

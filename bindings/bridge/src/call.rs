@@ -1,4 +1,4 @@
-//! A future that the host polls.
+//! A future that the host language polls.
 
 use std::{
     fmt, mem,

@@ -34,8 +34,8 @@ pub struct Settings {
 #[derive(Debug)]
 pub struct Client {
     settings: Settings,
-    /// The engine, and whether the client is closed. Only the host's threads lock this mutex, and
-    /// none of them forks meanwhile.
+    /// The engine, and whether the client is closed. A forked child never inherits this mutex
+    /// locked: only the host language's threads lock it, and none of them forks while it is locked.
     state: Mutex<State>,
 }
 
@@ -49,8 +49,8 @@ impl Client {
     /// Checks the addresses. Starts no thread, and sends nothing.
     pub fn new(mut settings: Settings) -> Result<Arc<Self>, Failure> {
         if settings.provider.is_some() {
-            // A placeholder, so that `check` can verify that a server needs credentials. Each
-            // engine sets the real source.
+            // Set a placeholder source of credentials, so that `check` can verify that some server
+            // needs credentials. Each engine replaces it with the real source.
             settings.builder = settings.builder.credentials(async |_| Err("no engine runs".into()));
         }
         settings.builder.check()?;

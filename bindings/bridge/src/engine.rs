@@ -1,4 +1,4 @@
-//! The engine of one client in one process, and its end.
+//! Starts and shuts down the engine of one client in one process.
 
 use std::{
     mem, process,
@@ -14,8 +14,8 @@ use crate::{
     service::{Provider, Service},
 };
 
-/// A running client of the library. Every value that has a handle of this client also keeps an
-/// `Arc<Engine>`, and drops the `Arc` last.
+/// A running client of the library. A value that has a handle of this client must also keep an
+/// `Arc<Engine>`, and drop that `Arc` after the handle. So `last` is always the final handle.
 #[derive(Debug)]
 pub(crate) struct Engine {
     client: tenure::Client,
@@ -71,7 +71,7 @@ impl Engine {
     }
 
     pub(crate) fn shut_down(&self) {
-        // Keys whose release is not answered end with their TTL.
+        // Ignore a failure: a key whose release got no answer expires with its TTL.
         _ = tenure::blocking::Client::from(self.client.clone()).shutdown();
     }
 

@@ -48,7 +48,8 @@ impl Failure {
     }
 
     /// Returns the failure of a health check, or `None` if a majority of the servers would grant
-    /// locks. Its kind is `Invalid` if the end of an outage would not help.
+    /// locks. The kind is `Invalid` if waiting cannot help, since too many servers deny access or
+    /// have a permanent error.
     pub(crate) fn of_servers(reports: &[NodeReport]) -> Option<Self> {
         let troubles: Vec<_> = reports.iter().filter_map(|one| one.trouble.as_ref()).collect();
         let too_many = reports.len().div_ceil(2);
@@ -72,7 +73,7 @@ impl Failure {
             ConfigError::Ttl(_) => Self::invalid("ttl", error),
             ConfigError::Label(_) => Self::invalid("label", error),
             ConfigError::Address { .. } => Self::invalid("address", error),
-            // The message names the setting.
+            // The message of any other error already names the setting.
             _ => Self::new(cause.kind(), error),
         }
     }

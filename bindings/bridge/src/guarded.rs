@@ -38,8 +38,9 @@ impl RedisCall {
         self.call.request()
     }
 
-    /// Returns two consecutive timeouts for the answer. The second begins when the host runs again
-    /// after the first, so a host that was blocked can still read the answer.
+    /// Returns two timeouts for the answer, to be waited out one after the other. The host starts
+    /// the second only when it notices that the first has ended. So a host that was blocked still
+    /// has time to read the answer.
     pub fn time_limits(&self) -> [Duration; 2] {
         self.call.time_limits()
     }
@@ -56,7 +57,7 @@ impl RedisCall {
         self.call.timed_out().into()
     }
 
-    /// Judges the reply to a commit, and waits for the replicas.
+    /// Checks the server's reply to a commit, and waits for the replicas.
     pub fn committed(&self, reply: Vec<u8>) -> Call<()> {
         let call = Arc::clone(&self.call);
         Call::new(&self.engine, async move { Ok(call.committed(&reply).await?) })

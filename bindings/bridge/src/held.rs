@@ -1,4 +1,5 @@
-//! What a caller holds: one lease, those of a set, or that of a job's run.
+//! The leases behind a binding's guard: that of one lock, those of a lock set, or that of a job's
+//! run.
 
 use std::{
     sync::{Arc, Mutex},
@@ -35,7 +36,7 @@ enum Guard {
     Run(Box<PeriodRun>),
 }
 
-/// What to record about the run of a job. Other holds are only released.
+/// The result to record when a job's run ends. The hold of a lock or a set ignores it.
 #[derive(Clone, Copy, Debug)]
 pub enum Ending {
     Succeed,
@@ -85,7 +86,8 @@ impl Held {
         let losses = self.leases.iter().cloned().map(|lease| {
             Box::pin(async move {
                 let reason = lease.lost().await;
-                // An expired lease may have been restored since.
+                // Prefer the full error of `ensure_held`. There is none if an expired lease has
+                // been restored meanwhile, so fall back on `reason`.
                 let loss = lease.ensure_held().err();
                 loss.map_or_else(|| Failure::lost(reason.name(), reason), Failure::from)
             })

@@ -19,7 +19,7 @@ use crate::{
 #[derive(Debug, Default)]
 pub struct Host {
     engines: PerProcess<Mutex<Vec<Weak<Engine>>>>,
-    /// The holds that go on although the host's program has dropped them.
+    /// The holds that stay held although the user's program has dropped their guards.
     kept: PerProcess<Mutex<VecDeque<Held>>>,
 }
 
@@ -34,7 +34,8 @@ impl Host {
     pub fn keep(&self, held: &Held) {
         let Some(held) = held.take_over() else { return };
         let mut kept = locked(self.kept.get());
-        // Check two earlier holds on each call, so that holds that have ended do not pile up.
+        // Check the two holds at the front: drop those that have ended, and move the others to the
+        // back. So ended holds do not pile up.
         for _ in 0..2 {
             let earlier = kept.pop_front().filter(|held| held.valid_for().is_some());
             kept.extend(earlier);
@@ -47,7 +48,8 @@ impl Host {
     pub fn shut_down<'a>(hosts: impl IntoIterator<Item = &'a Self>) {
         let engines = hosts.into_iter().flat_map(Self::take_engines);
         let engines: Vec<_> = engines.filter_map(|engine| engine.upgrade()).collect();
-        // In an outage each shutdown waits for its time limit, so all of them wait at once.
+        // Shut the engines down in parallel, since in an outage each shutdown waits for its whole
+        // time limit.
         thread::scope(|scope| {
             for engine in engines.iter().skip(1) {
                 let builder = thread::Builder::new().name("tenure-end".into());

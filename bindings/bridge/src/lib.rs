@@ -1,4 +1,4 @@
-//! The library as a host language needs it: owned calls that the host polls, and plain values.
+//! Adapts the library to a host language, through calls that the host polls and plain values.
 //! Nothing here knows of Python or Node.js.
 //!
 //! **The engine's thread never waits for the host.** Wakers, log events and metrics run on that

@@ -210,7 +210,7 @@ impl LockSet {
     }
 }
 
-/// Follows the leader of an election, in the process that has created it.
+/// Reports the changes of an election's leader. It works only in the process that created it.
 #[derive(Debug)]
 pub struct Observer {
     observer: Arc<Mutex<tenure::Observer>>,
@@ -218,7 +218,8 @@ pub struct Observer {
 }
 
 impl Observer {
-    /// Returns the leader at first, and then each change.
+    /// Returns a call that gives the current leader the first time, and afterwards waits for the
+    /// next change.
     pub fn next(&self) -> Call<Value> {
         let observer = Arc::clone(&self.observer);
         let change = poll_fn(move |cx| locked(&observer).poll_next_unpin(cx));

@@ -25,7 +25,7 @@ use crate::{
 /// An event: its level from 10 (debug) to 40 (error), its text, and a record of its fields.
 pub type Entry = (u8, String, Value);
 
-/// The events of one client, or of all that have no log of their own.
+/// A buffer of log events, either for one client or for all clients without a log of their own.
 #[derive(Debug)]
 pub struct Log {
     buffer: PerProcess<Mutex<Buffer>>,
@@ -71,7 +71,8 @@ impl Log {
         let mut buffer = locked(self.buffer.get());
         let service = buffer.service.upgrade().unwrap_or_else(|| Service::new(None));
         buffer.service = Arc::downgrade(&service);
-        // Only the first event in the buffer is announced, and it may be older than the service.
+        // Announce any buffered events. `keep` announces only the first event in the buffer, and
+        // the service may not have existed then.
         if !buffer.entries.is_empty() {
             service.announce_work();
         }

@@ -1,7 +1,7 @@
 //! Sums up the library's metrics until the host takes them.
 //!
-//! No count is dropped, however long the host takes. The memory has a bound nevertheless, since
-//! times that agree in two significant digits are kept together.
+//! No measurement is dropped, however long the host waits to take them. Memory is still bounded,
+//! since a histogram merges times that agree in two significant digits.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -24,8 +24,8 @@ use crate::{
     process::{PerProcess, locked},
 };
 
-/// A metric's name, its labels, and its values, each with how often it is to be reported. A counter
-/// has its increase, once. A histogram has times in seconds.
+/// A metric's name, its labels, and its values as pairs of a value and how often to report it. A
+/// counter has one pair: its increase, and 1. A histogram's values are times in seconds.
 pub type Entry = (String, Vec<(String, String)>, Vec<(f64, u64)>);
 
 /// The metrics of this process. A forked child begins with an empty table, so it does not repeat
@@ -45,20 +45,23 @@ struct Table {
 /// on.
 pub fn start() {
     set_enabled(false);
-    // Each binding has its own copy of `metrics`, so only a second import finds a recorder.
+    // This fails only if the module is imported a second time, since each binding has its own copy
+    // of `metrics`. The recorder is then installed already.
     _ = metrics::set_global_recorder(Keeper);
 }
 
-/// Creates this process's table. If an engine's thread did that, the host might fork in the middle.
+/// Creates this process's metrics table before an engine starts. If the engine's thread created it,
+/// the host could fork while the table is half initialized.
 pub(crate) fn prepare() {
     TABLE.get();
 }
 
-/// Sets the bell that tells the host of new metrics. It rings at the first count after each
-/// [`take`], and at once if there have been counts.
+/// Sets the bell that tells the host of new metrics. It rings at the first measurement after each
+/// [`take`]. It also rings at once if this process has recorded any metric.
 pub fn announce_to(bell: Arc<Bell>) {
     let mut table = locked(TABLE.get());
-    // A forked child has its parent's flag, but none of its counts.
+    // Reset the flag, since a forked child inherits it from its parent, but starts with an empty
+    // table.
     IS_ANNOUNCED.store(false, Ordering::SeqCst);
     if !table.series.is_empty() {
         bell.ring(None);
@@ -77,7 +80,7 @@ fn announce() {
 /// Removes and returns all that was counted since the last call.
 pub fn take() -> Vec<Entry> {
     IS_ANNOUNCED.store(false, Ordering::SeqCst);
-    // A copy, so that the engine can go on counting.
+    // Copy the table, so that its mutex does not block the engine while the values are collected.
     let table: Vec<_> = locked(TABLE.get()).series.clone().into_iter().collect();
     let entries = table.iter().filter_map(|(key, series)| {
         let values = series.take();
@@ -146,7 +149,8 @@ impl HistogramFn for Series {
     }
 }
 
-/// Rounds up to two significant digits. So no group of times spans a bucket's bound such as 0.025.
+/// Rounds up to two significant digits. So times that are rounded to the same value lie on the same
+/// side of a histogram bucket's bound, such as 0.025 s.
 fn rounded_up(nanos: u128) -> u128 {
     let digits = nanos.checked_ilog10().unwrap_or_default();
     nanos.next_multiple_of(10_u128.pow(digits.saturating_sub(1)))

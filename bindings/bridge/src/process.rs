@@ -42,7 +42,8 @@ impl<T: Default> PerProcess<T> {
     }
 }
 
-/// Locks a mutex. No value in this crate is left half changed by a panic.
+/// Locks a mutex, and ignores poisoning. That is safe, since a panic leaves no value in this crate
+/// half changed.
 pub fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

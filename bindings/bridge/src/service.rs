@@ -1,4 +1,5 @@
-//! Work that a thread of the host does for engines: it takes their events, or gets credentials.
+//! Work that a thread of the host language does for engines: taking their log events, or fetching
+//! credentials.
 
 use std::{
     any::Any,
@@ -38,8 +39,9 @@ pub struct Service {
     questions: Mutex<Vec<oneshot::Sender<Answer>>>,
     /// The bell that wakes the service's thread; `None` while no thread is assigned.
     bell: Mutex<Option<Arc<Bell>>>,
-    /// Whether work has ever been announced. Until then, a newly assigned thread is not woken: if
-    /// it waited for Python's GIL during a fork that runs no hooks, the child would hang.
+    /// Whether work has ever been announced. Until then, `assign` does not wake the new thread. A
+    /// woken thread waits for Python's GIL, and if the process forks at that moment without running
+    /// Python's fork hooks, the child hangs.
     has_had_work: AtomicBool,
     process: u32,
 }
@@ -103,7 +105,8 @@ impl Service {
         }
     }
 
-    /// Waits for the host's next credentials. The engine limits the wait, and goes on meanwhile.
+    /// Asks the host for credentials, and waits for its answer. The engine sets the time limit, and
+    /// keeps running during the wait.
     pub(crate) async fn ask(this: Weak<Self>) -> Result<Credentials, Box<dyn Error + Send + Sync>> {
         let (question, answer) = oneshot::channel();
         this.upgrade().ok_or(CLOSED)?.add(question);

@@ -58,7 +58,8 @@ impl Terms {
     }
 
     fn spelling_of<'a>(&self, word: &'a str) -> &'a str {
-        // A name without an underscore may be an ordinary word.
+        // Replace only names with an underscore. Any other name may be an ordinary word of the
+        // message.
         let pair = self.names.iter().find(|(ours, _)| *ours == word && word.contains('_'));
         pair.map_or(word, |(_, of_host)| of_host)
     }

@@ -1,4 +1,4 @@
-//! A call that has begun.
+//! The JavaScript class for a pending call.
 
 use napi_derive::napi;
 use tenure_bridge::{self as bridge, Failure, Value};

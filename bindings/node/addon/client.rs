@@ -1,4 +1,4 @@
-//! Clients, with their events and their questions about credentials.
+//! The addon's client, which also passes log events and requests for credentials to JavaScript.
 
 use std::sync::{Arc, Weak};
 

@@ -1,4 +1,4 @@
-//! Arguments from JavaScript, which has checked their types.
+//! Converts arguments from JavaScript. The TypeScript code has already checked their types.
 
 use std::{collections::HashMap, time::Duration};
 

@@ -1,4 +1,5 @@
-//! One JavaScript thread: how the engines wake its event loop, and what its end releases.
+//! The state of one JavaScript thread. It lets engines wake the thread's event loop, and releases
+//! the thread's leases when the thread ends.
 
 use std::{
     mem,
@@ -23,11 +24,12 @@ static HOSTS: Mutex<Vec<Weak<bridge::Host>>> = Mutex::new(Vec::new());
 /// them.
 static SLOW_SHUTDOWNS: Mutex<Vec<JoinHandle<()>>> = Mutex::new(Vec::new());
 
-/// How long the end of a thread waits for its releases. A server that works answers much sooner.
+/// How long a JavaScript thread that is ending waits for its locks to be released. A working server
+/// answers much sooner.
 const RELEASE_TIMEOUT: Duration = Duration::from_millis(1_500);
 
-/// The JavaScript callback through which the engines wake the event loop. It is weak, so it keeps
-/// the process alive only on request.
+/// The JavaScript callback through which the engines wake the event loop. It is weak: it keeps the
+/// process alive only while `keep_alive` asks for that.
 type OnRing = ThreadsafeFunction<(), (), (), Status, false, true>;
 
 /// The callback, shared with the engines' threads; `None` while the bell is closed.
@@ -51,7 +53,8 @@ impl Host {
         let mut hosts = locked(&HOSTS);
         hosts.retain(|host| host.strong_count() > 0);
         hosts.push(Arc::downgrade(&clients));
-        // A terminated worker runs no JavaScript any longer, but it does run these hooks.
+        // Release the thread's leases in a cleanup hook. A terminated worker runs no more
+        // JavaScript, but it does run such hooks.
         env.add_env_cleanup_hook(Arc::clone(&clients), |clients| end_thread(&clients))?;
         let on_ring = SharedOnRing::default();
         let shared = Arc::clone(&on_ring);
@@ -67,8 +70,9 @@ impl Host {
     pub fn open_bell(&mut self, env: Env, on_ring: Function<'_, (), ()>) -> napi::Result<()> {
         let builder = on_ring.build_threadsafe_function::<()>();
         *locked(&self.on_ring) = Some(builder.callee_handled::<false>().weak::<true>().build()?);
-        // Node.js frees the function at the thread's end, after which no engine may call it. Hooks
-        // run in reverse order, so this one comes first.
+        // Node.js frees the callback when the thread ends, and no engine may call it afterwards. So
+        // close the bell in a cleanup hook. Hooks run in reverse order, so ours runs before that of
+        // Node.js.
         let on_ring = Arc::clone(&self.on_ring);
         self.closing = Some(env.add_env_cleanup_hook(on_ring, |on_ring| close(&on_ring))?);
         // Discard the calls that were woken while the bell was closed. They would suppress the next
@@ -105,8 +109,9 @@ impl Host {
     }
 }
 
-/// Releases the leases of a thread. An exit stops the workers one after another, so in an outage only
-/// the first of them waits, and the process waits for all at once.
+/// Releases the leases of a JavaScript thread that is ending, and waits up to `RELEASE_TIMEOUT`. It
+/// skips the wait while an earlier shutdown is still running: an exit stops the workers one by one,
+/// so in an outage their waits would add up. `at_exit` waits for the unfinished shutdowns.
 fn end_thread(clients: &Arc<bridge::Host>) {
     let (running, ended) = mpsc::channel::<()>();
     let own = Arc::clone(clients);
@@ -135,13 +140,14 @@ fn close(on_ring: &SharedOnRing) {
 pub(crate) fn prepare_process() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
-        // Without a global subscriber, `tracing` may disable an event for all clients, once a
-        // client without a subscriber has emitted that event.
+        // Install the global subscriber. Without one, an event from a client that has no subscriber
+        // can make `tracing` disable that event for all clients.
         Log::global();
         bridge::metrics::start();
         #[expect(unsafe_code, reason = "only C's handlers run after all `exit` listeners")]
-        // SAFETY: the function calls nothing of Node.js, and the addon is never unloaded. If there
-        // is no room for it, keys that are held at the exit end with their TTL.
+        // SAFETY: `at_exit` calls nothing of Node.js, and the addon is never unloaded. If the
+        // registration fails for lack of room, keys that are held at the exit expire with their
+        // TTL.
         unsafe {
             libc::atexit(at_exit);
         }

@@ -23,8 +23,8 @@ pub struct Failure {
 impl From<bridge::Failure> for Failure {
     fn from(failure: bridge::Failure) -> Self {
         let bridge::Failure { kind, mut message, reason, is_refusal, busy } = failure;
-        // A busy lock's message names no option. It has the holder's label without quotes, which
-        // `respell` could alter.
+        // Leave a busy lock's message unchanged. It names no option, and `respell` could alter the
+        // holder's label, which is not in quotes there.
         if kind != ErrorKind::Busy {
             message = TERMS.respell(&message);
         }
@@ -48,7 +48,7 @@ impl<T: ToNapiValue> ToNapiValue for Success<T> {
     unsafe fn to_napi_value(env: sys::napi_env, this: Self) -> napi::Result<sys::napi_value> {
         let mut object = Object::new(&Env::from_raw(env))?;
         object.set("value", this.0)?;
-        // SAFETY: the caller's environment is the object's.
+        // SAFETY: `object` was created in `env`, the environment that the caller has passed.
         unsafe { Object::to_napi_value(env, object) }
     }
 }

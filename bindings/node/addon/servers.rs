@@ -48,7 +48,8 @@ pub(crate) fn builder(settings: ServerSettings) -> Result<ClientBuilder, Failure
     } else if settings.sentinel_username.is_some() {
         return Err(Failure::invalid("sentinelUsername", "it needs sentinelPassword"));
     }
-    // Without the feature, the library refuses each address with TLS.
+    // Without the feature `tls`, these settings are not needed: the library refuses every TLS
+    // address.
     #[cfg(feature = "tls")]
     if let Some(tls) = settings.tls {
         builder = builder.tls_options(tls_options(tls)?);

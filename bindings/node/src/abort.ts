@@ -1,4 +1,5 @@
-// One listener serves all waits of a signal, so that Node.js does not warn of a leak.
+// Lets all waits on an `AbortSignal` share one listener, since Node.js warns of a leak if a signal
+// has many listeners.
 
 import { addAbortListener } from "node:events";
 

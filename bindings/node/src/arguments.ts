@@ -10,7 +10,8 @@ export function text(name: string, value: unknown): string {
   if (typeof value !== "string") {
     throw wrongType(name, "a string", value);
   }
-  // All lone surrogates would be encoded alike, so different keys would become one.
+  // Refuse lone surrogates. UTF-8 would encode them all as the same replacement character, so
+  // different keys would become one.
   if (/\p{Surrogate}/u.test(value)) {
     throw invalid(name, "it has a lone surrogate, which UTF-8 cannot encode");
   }

@@ -42,8 +42,9 @@ interface Call<Key, Order, Result> {
   readonly reject: (error: unknown) => void;
   batch?: Batch<Key, Order, Result>;
   /**
-   * Withdraws a postponed call at its deadline. A call needs no timer in its first batch, which
-   * began no later than the call, so the lock's own wait ends in time.
+   * The timer that withdraws a postponed call at its deadline. A call needs none in its first
+   * batch: that batch began no later than the call, so its wait for the lock ends by the call's
+   * deadline.
    */
   timer?: NodeJS.Timeout;
   /** Whether the call's previous batch ended with `unavailable`. */
@@ -63,8 +64,8 @@ const DEFAULT_MAX_SIZE = 100;
 const MAX_WAIT = 2 ** 31 - 1;
 
 /**
- * The error codes that callers see unchanged once the work has their order. Any other code would
- * wrongly tell a caller that its order was not run.
+ * The error codes that are passed on unchanged to a caller whose order has reached the work. Any
+ * other code would wrongly tell the caller that its order was not run.
  */
 const CODES_FROM_WORK: ErrorCode[] = ["lost", "unavailable"];
 const CODES_FROM_LOCK: ErrorCode[] = [...CODES_FROM_WORK, "busy", "invalid", "closed"];
@@ -82,9 +83,9 @@ const NOT_RUN = "this order was not run; see the cause";
 const neutralContext = new AsyncResource("TenureBatch");
 
 /**
- * Serves many orders with one hold of a lock. A batch is one ordinary acquisition, which orders
- * join until it is granted or full. At its grant, it fills its vacant seats from the other batches
- * that wait for the same key. Create one batcher in each thread, and share it.
+ * Serves many orders with one hold of a lock. A batch acquires the lock in the ordinary way, and
+ * accepts orders until it gets the lock or is full. If it then has room, it takes orders from the
+ * key's other waiting batches. Create one batcher in each thread, and share it.
  * @example
  * const lockOf = (sku) => client.lock(`{stock:${sku}}:lock`, { maxHold: 60_000 });
  * const sales = new Batcher(lockOf, sellAll, { wait: 5_000 });
@@ -150,7 +151,8 @@ export class Batcher<Key extends string | number, Order, Result> {
         this.#join(key, call);
       });
     } catch (error) {
-      // A caller that retries at once would otherwise block the event loop.
+      // Reject only in the next turn of the event loop, which a caller that retries at once would
+      // otherwise block.
       await nextTurn();
       throw error;
     } finally {
@@ -171,7 +173,8 @@ export class Batcher<Key extends string | number, Order, Result> {
     const queue = this.#queues.get(key) ?? [];
     queue.push(batch);
     this.#queues.set(key, queue);
-    // Deferred, so that the first call has joined, and `enterWith` cannot change the shared context.
+    // Start the batch in a promise callback. By then the first call has joined, and an `enterWith`
+    // in the user's code cannot change the shared `neutralContext`.
     void neutralContext.runInAsyncScope(() => Promise.resolve().then(() => this.#run(batch)));
     return batch;
   }
@@ -227,8 +230,9 @@ export class Batcher<Key extends string | number, Order, Result> {
   }
 
   /**
-   * Returns the later batches of the key and then the earlier ones, nearest first. The earlier ones
-   * come last, since their callers may run out of time during the work.
+   * Returns the key's other waiting batches: first the later ones, then the earlier ones, each
+   * nearest first. The earlier ones come last, since their callers may run out of time during the
+   * work.
    */
   #otherBatches(batch: Batch<Key, Order, Result>): Batch<Key, Order, Result>[] {
     const queue = this.#queues.get(batch.key) ?? [];
@@ -313,9 +317,9 @@ export class Batcher<Key extends string | number, Order, Result> {
       }
       for (const call of this.#seal(batch)) {
         const own = ownError(error, CODES_FROM_LOCK, NOT_RUN);
-        // A batch may be older than the call and time out first, so the call joins the next one. If
-        // two batches in a row are unavailable, the lock has given up early, and joining again
-        // would spin.
+        // The batch may be older than this call, and time out before the call's deadline. So after
+        // `busy` or `unavailable`, move the call to the next batch. But a second `unavailable` in a
+        // row means that the lock fails before its wait ends, so retrying would spin.
         if (hasCode(error, "busy") || (hasCode(error, "unavailable") && !call.wasUnavailable)) {
           this.#postpone(batch.key, call, own);
         } else {
@@ -328,7 +332,8 @@ export class Batcher<Key extends string | number, Order, Result> {
 
 function checkedLock(lock: Lock | undefined): Lock {
   if (typeof lock?.run !== "function") {
-    // If `lockOf` is async, `lock` is a promise, whose rejection must not end the process.
+    // If `lockOf` is async, `lock` is a promise. Handle its rejection, which would otherwise end
+    // the process.
     Promise.resolve(lock).catch(() => undefined);
     throw wrongType("the result of lockOf", "a lock", lock);
   }

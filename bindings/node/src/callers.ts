@@ -8,11 +8,14 @@ import type { Call, Held, Key } from "./native.js";
 import { begin, nextTurn } from "./thread.js";
 
 export class Callers {
-  /** The `keyPrefix` of a copied Redis client, which each lease gets for its data. */
+  /**
+   * The `keyPrefix` that `Client.fromRedis` has copied. Each lease applies it to the keys of
+   * `guard.data`.
+   */
   dataPrefix: Key | undefined;
   /**
-   * Keeps the client's weakly registered listener alive. It is stored here, since a program may
-   * keep only the client's locks.
+   * A strong reference to the client's listener, which `listenWeakly` does not keep alive. It is
+   * stored here, since a program may drop the `Client` and keep only its locks.
    */
   listener: (() => void) | undefined;
   #isClosed = false;
@@ -37,7 +40,8 @@ export class Callers {
     callersKey: (onServers: Uint8Array) => string | Uint8Array,
   ): Promise<Lease | null> {
     if (this.#isClosed || signal?.aborted) {
-      // A caller that retries at once would otherwise block the event loop, and so the close.
+      // Reject only in the next turn of the event loop. A caller that retries at once would
+      // otherwise block the loop, and `close` could not finish.
       await nextTurn();
       this.ensureOpen();
       throw signal?.reason;

@@ -28,13 +28,14 @@ export interface ClientOptions extends LockOptions, ServerOptions {
   /** Put before the key of every lock, but not before those of `guard.data`. */
   prefix?: string | Uint8Array | undefined;
   /**
-   * Gives the login for each new connection, after a refusal, and before a `lifetime` ends. If it
-   * fails or takes more than 1 s, the last login is used. It should cache what is expensive.
+   * Supplies the login. It is called for each new connection, after a server has refused the login,
+   * and before a `lifetime` ends. If it fails or takes more than 1 s, the last login is used. It
+   * should cache what is expensive.
    */
   credentials?: (() => Credentials | Promise<Credentials>) | undefined;
   /**
-   * Gets this client's events, for a log. No renewal waits for it. Without it, only the first key
-   * without a TTL is reported, as a process warning.
+   * Receives this client's log events. It never delays a renewal. If it is not set, tenure reports
+   * only one event, as a process warning: the first lock key that it finds without a TTL.
    */
   onEvent?: ((event: ClientEvent) => unknown) | undefined;
   /** The lowest level that `onEvent` gets: `info` by default. `debug` adds each grant and release. */
@@ -51,8 +52,8 @@ const OPTIONS = [
 ];
 
 /**
- * The locks on one server, cluster, quorum or store. It has a thread, so create one and share it.
- * The methods that return a lock send nothing.
+ * A client for the locks on one server, cluster, quorum or store. Each client has a background
+ * thread, so create one and share it. The methods that return a lock send nothing.
  * @example
  * const client = new Client("redis://127.0.0.1:6379");
  * await client.lock("order:7", { maxHold: 60_000 }).run(ship, { wait: 5_000 });
@@ -113,8 +114,8 @@ export class Client {
   }
 
   /**
-   * A client with the servers, database, login, TLS settings and `keyPrefix` of a client of ioredis
-   * or node-redis, or of its options. It uses none of that client's connections.
+   * Creates a client from an ioredis or node-redis client, or from the options of one. It copies
+   * the servers, database, login, TLS settings and `keyPrefix`, but opens its own connections.
    * @param redis An array of them makes a quorum.
    * @param options They replace what `redis` says, even a setting that would be refused. A `prefix`
    * follows its `keyPrefix` in the keys of locks; those of `guard.data` get only the `keyPrefix`.
@@ -133,7 +134,7 @@ export class Client {
     return new Lock(this.#callers, this.#lock(key, options), key);
   }
 
-  /** The locks at all these keys, as one. */
+  /** Returns a set that acquires the locks at all these keys together. */
   lockAll(keys: Iterable<string | Uint8Array>, options?: LockOptions): LockSet {
     const given: unknown = keys;
     if (typeof given !== "object" || given === null || !(Symbol.iterator in given)) {
@@ -171,8 +172,9 @@ export class Client {
   }
 
   /**
-   * Ends all waits, lets the holders finish, and disconnects. So do not await it under a lock of
-   * this client. With `force`, it releases all locks at once, as the exit of the process does.
+   * Ends all waits, lets the holders finish, and disconnects. Do not await it while you hold a lock
+   * of this client, since it would wait for you. With `force`, it releases all locks at once, as
+   * the exit of the process does.
    * @throws {TenureError} `unavailable` if releases were not answered within 2 s. Their keys expire.
    */
   async close(options?: { force?: boolean | undefined }): Promise<void> {

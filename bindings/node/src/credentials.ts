@@ -1,4 +1,4 @@
-// Answers the engine's questions about credentials that rotate.
+// Answers the engine's requests for credentials by calling the user's `credentials` function.
 
 import { limit, onlyOptions, text } from "./arguments.js";
 import { typeOf } from "./errors.js";
@@ -20,8 +20,8 @@ const PATIENCE_MS = 10_000;
  * @internal
  */
 export function answerer(client: native.Client, provider: () => unknown): () => void {
-  // When the pending call of `provider` began. A call that never settles must not block all later
-  // ones.
+  // When the pending call of `provider` began. After `PATIENCE_MS` another call may begin, so that
+  // a call that never settles does not block all later ones.
   let askedAt: number | undefined;
   return () => {
     const now = performance.now();

@@ -1,4 +1,4 @@
-// Guarded reads and commits over the engine's own connections. The engine has the rules.
+// Guarded reads and commits over the engine's own connections. The engine decides what is allowed.
 
 import { errorOf, invalid, type Outcome } from "./errors.js";
 import type { Lease } from "./lease.js";
@@ -20,9 +20,9 @@ type NodeBuffer = typeof globalThis extends {
  * The Redis data that a lock protects, in the lock's database and with its login. Its keys get the
  * `keyPrefix` that `Client.fromRedis` has copied, but not the option `prefix`.
  *
- * Calls follow the lock through restarts and failovers, and give up after the TTL, but no sooner
- * than 5 s. A request and a reply may each have 32 MiB. Each call waits for the guard's earlier
- * commits. The release waits for none, so await them.
+ * Calls go to the lock's current server, also after a restart or failover. They time out after the
+ * TTL, or after 5 s if that is longer. A request and a reply may each have 32 MiB. Each call waits
+ * for the guard's earlier commits. The release does not, so await your commits first.
  * @example
  * const stock = await guard.data.read("GET", "stock:7");
  * if (stock === null) {
@@ -61,7 +61,10 @@ type Commands = readonly RedisCommand[];
 /** A reply for each command. */
 type Replies<C extends Commands, Value = string> = { -readonly [I in keyof C]: RedisReply<Value> };
 
-/** The type of `guard.data`. A fake without `readAll` can implement {@link GuardData} alone. */
+/**
+ * The type of `guard.data`. A test double that lacks `readAll` can implement {@link GuardData}
+ * instead.
+ */
 export interface FullGuardData extends GuardData {
   /**
    * Runs up to 10 000 reads in one step, so they take one round trip and see one state of the data.
@@ -154,8 +157,8 @@ export class Data implements FullGuardData {
     if (error.code === "lost") {
       this.#lease.hasReportedLoss = true;
     } else if (error.code === "unavailable" && loss) {
-      // Report the loss as the cause. If the guard's disposal threw it later, a SuppressedError
-      // would hide the unknown outcome.
+      // Attach the loss as the cause, and mark it as reported. Otherwise the guard's disposal would
+      // throw the loss, and the resulting SuppressedError would hide that the outcome is unknown.
       error.cause = loss;
       this.#lease.hasReportedLoss = true;
     }

@@ -8,7 +8,10 @@ export const DISPOSE: typeof Symbol.dispose = (present.dispose ??
 export const ASYNC_DISPOSE: typeof Symbol.asyncDispose = (present.asyncDispose ??
   Symbol.for("nodejs.asyncDispose")) as typeof Symbol.asyncDispose;
 
-/** Adds a method under the standard symbol, and under the one that esbuild and Babel fall back on. */
+/**
+ * Adds a disposal method for `using` or `await using`. It is stored under the standard symbol, and
+ * under the fallback symbol that esbuild and Babel use.
+ */
 export function addDisposal<T extends object>(
   prototype: T,
   kind: "dispose" | "asyncDispose",

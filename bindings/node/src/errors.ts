@@ -27,8 +27,9 @@ export interface Failure {
 export type Outcome<T> = { failure: Failure } | { failure?: undefined; value: T };
 
 /**
- * The properties that depend on a caught error's code. They are not a union by code, since the
- * `default` of a `switch` over all codes would then have no type left.
+ * The properties that a `TenureError` has only with certain codes. A union discriminated by `code`
+ * is avoided, since the error would have the type `never` in the `default` of a `switch` over all
+ * codes.
  */
 interface Details {
   key: string | Uint8Array;
@@ -39,7 +40,7 @@ interface Details {
 
 type ErrorClass = abstract new (...args: never[]) => TenureError;
 
-/** Any type but `unknown` and `any`, which a caught error has. */
+/** Any type except `unknown` and `any`, which are the types of a caught error. */
 type Known = object | string | number | bigint | boolean | symbol | null | undefined;
 
 const BRAND = Symbol.for("tenure.error");

@@ -1,4 +1,4 @@
-// Passes a client's events to `onEvent`. The engine only keeps them, in a bounded buffer.
+// Passes a client's log events to `onEvent`. Until then, the engine keeps them in a bounded buffer.
 
 import { inspect } from "node:util";
 
@@ -41,7 +41,7 @@ export function passEvents(client: native.Client, onEvent: (event: ClientEvent) 
 }
 
 /**
- * Returns the `onEvent` of a client that has none. It reports only the first key without a TTL,
+ * Returns the default `onEvent`. It emits one warning, for the first lock key that has no TTL,
  * since a wait for such a key would otherwise hang in silence.
  * @internal
  */

@@ -47,7 +47,8 @@ export function settingsOfRedis(
   }
   const keyPrefix = Buffer.from(key("keyPrefix", copiedPrefix));
   if (keyPrefix.length > 0 && all.some(ignoresKeyPrefix)) {
-    // Programs may have locks and data under that prefix, so it still applies.
+    // Only warn, and still apply the prefix, since programs may already have locks and data under
+    // it.
     process.emitWarning(
       "this version of node-redis ignores keyPrefix, but tenure applies it, so guard.data uses " +
         "other keys than that client; remove keyPrefix, put it at the start of fromRedis's " +
@@ -62,8 +63,8 @@ export function settingsOfRedis(
 }
 
 /**
- * Whether this is a node-redis client that applies no `keyPrefix`. Versions 4 and 5 keep the option
- * without knowing it. A client that applies it has `_keyPrefix`.
+ * Whether this is a node-redis client that ignores `keyPrefix`. Versions 4 and 5 store the option,
+ * but do not support it. A client that applies it has `_keyPrefix`.
  */
 function ignoresKeyPrefix(redis: unknown): boolean {
   const client = fields(redis);
@@ -78,15 +79,16 @@ function throwRefusal(options: Fields): void {
 }
 
 /**
- * Removes the parts of the copied login that the caller's `own` options replace, even with another
- * kind of login.
+ * Removes the parts of the copied login that the caller's `own` options replace. One kind of login
+ * replaces another: for example, `passwordFile` replaces a copied `credentials` function.
  */
 function withoutReplaced(copied: RedisSettings, own: Fields): RedisSettings {
   if ((own.credentials ?? own.password ?? own.passwordFile) !== undefined) {
     delete copied.options.credentials;
     delete copied.options.password;
   }
-  // A copied `credentials` function that remains also supplies the user name.
+  // Drop the copied user name if the caller gives one, or if a `credentials` function will supply
+  // it.
   if ((own.credentials ?? own.username ?? copied.options.credentials) !== undefined) {
     delete copied.options.username;
   }
@@ -136,7 +138,10 @@ function ofOne(redis: unknown): RedisSettings {
   return ofOptions(given);
 }
 
-/** Throws for a mock client. A mock has an address too, where a real server may listen. */
+/**
+ * Throws for a mock client, since tenure would connect to the mock's address, where a real server
+ * may listen.
+ */
 function refuseMock(isReal: boolean): void {
   if (!isReal) {
     throw invalid(
@@ -151,8 +156,8 @@ function ofIoredisClient(client: Fields): RedisSettings {
   if (client.isCluster === true) {
     return ofIoredisCluster(client.startupNodes, options);
   }
-  // A `SELECT` changes the database, but not the options. While ioredis 5 reconnects, only its
-  // previous condition has that database.
+  // Read the database from the connection's state (`condition`), since a `SELECT` does not update
+  // the options. While ioredis 5 reconnects, that database is only in `prevCondition`.
   const condition = fields(client.prevCondition ?? client.condition);
   return ofIoredis({ ...options, db: condition.select ?? options.db });
 }
@@ -175,7 +180,8 @@ function ofOptions(options: Fields): RedisSettings {
   if (ofNodeRedisName !== undefined) {
     return ofNodeRedis(options);
   }
-  // Otherwise any object, such as a whole configuration, would stand for the server on localhost.
+  // Refuse options that name no server. Otherwise any object, such as a whole configuration, would
+  // be taken to mean the server on localhost.
   if (ofIoredisName === undefined) {
     const why = "these options name no server; add host or url, or pass the client";
     throw invalid("redis", `${why}; ${FOR_MOCKS}`);

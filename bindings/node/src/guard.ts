@@ -47,8 +47,9 @@ export abstract class BaseGuard {
       try {
         await this.release();
       } catch (error) {
-        // The engine repeats an unconfirmed release. A second report of the loss would hide the
-        // first one in a SuppressedError.
+        // Swallow two errors. After `unavailable`, the engine retries the release itself. And a
+        // loss that was already reported is not thrown again, since a SuppressedError would hide
+        // the first report.
         if (!hasCode(error, "unavailable") && !this.#lease.hasReportedLoss) {
           throw error;
         }
@@ -60,9 +61,9 @@ export abstract class BaseGuard {
   }
 
   /**
-   * Aborts when the lease ends, by a loss or by the release, with a `TenureError` as its reason.
-   * Its `aborted` and `throwIfAborted()` are up to date even in a blocked event loop. Those of a
-   * signal that is derived from it may lag.
+   * A signal that aborts when the lease is lost or released, with a `TenureError` as its reason.
+   * Its `aborted` and `throwIfAborted()` are up to date even in a blocked event loop. A signal
+   * derived from this one may lag.
    */
   get signal(): AbortSignal {
     return this.#lease.signal;
@@ -111,14 +112,17 @@ export abstract class BaseGuard {
     return (this.#data ??= new Data(this.#lease));
   }
 
-  /** Lets a program store a value of its own as `guard.data`, as an ordinary property. */
+  /**
+   * Lets a program assign its own value to `guard.data`, which then becomes an ordinary property.
+   */
   set data(value: GuardData) {
     const property = { value, writable: true, enumerable: true, configurable: true };
     Object.defineProperty(this, "data", property);
   }
 
   /**
-   * Like `data.read`, but over your own Redis client, for another login or for its hooks.
+   * Like `data.read`, but over your own Redis client. Use it if you need that client's login or
+   * hooks.
    * @throws {TenureError} `lost` with `refused`; `invalid` if the command, its key, the client or
    * this kind of lock cannot be guarded; `unavailable` if the server has not answered.
    */
@@ -136,9 +140,10 @@ export abstract class BaseGuard {
   }
 
   /**
-   * Orders an SQL transaction after those of earlier holders, and before later ones. Call it after
-   * `BEGIN`, and before the first read. It needs the table of `fenceTable()`. Roll back after any
-   * error; those of the database are thrown as they are.
+   * Fences an SQL transaction, so that it is ordered after those of the lock's earlier holders, and
+   * before those of later ones. Call it after `BEGIN`, and before the first read. It needs the
+   * table of `fenceTable()`. Roll back after any error. Errors of the database are thrown
+   * unchanged.
    * @throws {TenureError} `lost` with `refused`; `invalid` if there is no transaction, table or
    * permission, or the lock is a semaphore; `unavailable` if a transaction of MySQL has read too
    * early.

@@ -1,4 +1,5 @@
-// The part of a guard that must outlive it: whoever has a `Lease` keeps the lock held.
+// The state behind a guard. It can outlive the guard: the lock stays held while anything refers to
+// the `Lease`.
 
 import { AsyncResource } from "node:async_hooks";
 
@@ -17,7 +18,10 @@ export class Lease {
   readonly held: Held;
   /** The prefix for the keys that `guard.data` reads and writes. */
   readonly dataPrefix: Key | undefined;
-  /** Whether the holder has been given the loss, so that a disposal need not repeat it. */
+  /**
+   * Whether the holder has been told of the loss, so that the guard's disposal need not throw it
+   * again.
+   */
   hasReportedLoss = false;
   readonly #onEnd: (lease: Lease) => void;
   /** False once the holder has released or detached the lease. */
@@ -148,7 +152,7 @@ export class Lease {
     const loss = this.loss();
     this.#close();
     if (loss) {
-      // The servers may be out of reach, and the caller must learn of the loss at once.
+      // Release in the background and throw at once, since the servers may be out of reach.
       this.held.abandon();
       throw loss;
     }
@@ -170,8 +174,8 @@ export class Lease {
   #close(): void {
     this.#isOpen = false;
     this.#stopWatching?.();
-    // Abort the signal, if there is one. Otherwise the error, which is slow to build, is not needed
-    // yet.
+    // If there is a signal, `loss()` aborts it. Otherwise skip the call, since it builds an error,
+    // which is slow.
     if (this.#signal) {
       this.loss();
     }

@@ -25,9 +25,9 @@ type WaitArguments = Omit<WaitOptions, "signal"> & { signal?: AbortSignal | null
 const WAIT_OPTIONS = ["wait", "signal"];
 
 /**
- * What a lock and a set have in common. It holds nothing itself, so any number of callers may
- * share it. Besides the errors that they name, its methods reject with `unavailable` if too few
- * servers answer, `invalid` for a bad key or option, and `closed` after `Client.close`.
+ * The base class of `Lock` and `LockSet`. It holds nothing itself, so any number of callers may
+ * share it. Any of its methods may also reject with `unavailable` if too few servers answer,
+ * `invalid` for a bad key or option, and `closed` after `Client.close`.
  */
 export abstract class BaseLock<G extends BaseGuard> {
   readonly #callers: Callers;
@@ -47,7 +47,8 @@ export abstract class BaseLock<G extends BaseGuard> {
 
   /**
    * Runs `work` under the lock, and releases the lock when its promise settles. A loss aborts
-   * `guard.signal`; the work is still awaited. If the work fails, its error wins.
+   * `guard.signal`; the work is still awaited. If the work fails, its error is thrown rather than
+   * that of the release.
    * @example await lock.run((guard) => ship(guard.fencingToken, guard.signal), { wait: 5_000 });
    * @throws {TenureError} `busy` after `wait`, or `lost` if the lease ended before the work did.
    */
@@ -57,7 +58,8 @@ export abstract class BaseLock<G extends BaseGuard> {
     const guard = await this.acquire(options);
     let result: Awaited<T>;
     try {
-      // Another caller's work may have blocked the event loop since the grant.
+      // Check the lease again, since another caller's work may have blocked the event loop since
+      // the grant.
       guard.ensureHeld();
       result = await work(guard);
       refuseLazy(result);
@@ -68,7 +70,7 @@ export abstract class BaseLock<G extends BaseGuard> {
     try {
       await guard.release();
     } catch (error) {
-      // The work is done, and the engine repeats the release.
+      // Ignore an unconfirmed release: the work is done, and the engine retries the release.
       if (!hasCode(error, "unavailable")) {
         throw error;
       }
@@ -108,7 +110,8 @@ export abstract class BaseLock<G extends BaseGuard> {
     if (!lease) {
       return null;
     }
-    // The grant was renewed while it waited for a blocked event loop, and may have ended since.
+    // If the event loop was blocked, the grant may be old. The engine has renewed the lease
+    // meanwhile, but it may still have ended, so check it.
     if (lease.loss()) {
       // This throws the loss.
       await lease.release();
@@ -257,7 +260,10 @@ function isObservable(value: unknown): boolean {
   return name in value || "@@observable" in value;
 }
 
-/** Whether the error only says that `guard.signal` has aborted, as those of `node:timers` do. */
+/**
+ * Whether `error` is only an `AbortError` caused by `loss`, as `node:timers` throws when
+ * `guard.signal` aborts.
+ */
 function isAbortedBy(error: unknown, loss: unknown): boolean {
   if (!(loss instanceof TenureError) || typeof error !== "object" || error === null) {
     return false;

@@ -1,5 +1,5 @@
-// Passes the engine's metrics on to the user's hook. The engine only sums them up, since a hook
-// needs the event loop, which may be blocked.
+// Passes the engine's metrics on to the user's hook. The engine accumulates them and never calls
+// the hook itself, since the hook needs the event loop, which may be blocked.
 
 import { inspect } from "node:util";
 
@@ -44,7 +44,8 @@ export function reportMetrics(hook: MetricsHook | null): void {
   }
   flushMetrics();
   const state = threadState();
-  // The addon counts the threads that have a hook, so it hears only of changes.
+  // Tell the addon only when this thread gains or loses its hook, since the addon counts the
+  // threads that have one.
   if ((hook === null) !== (state.reporter === null)) {
     addon().setMetricsEnabled(hook !== null);
   }
@@ -100,8 +101,8 @@ function callSafely(call: () => unknown, onError: (error: unknown) => void): voi
 
 function startReporter(hook: MetricsHook): Reporter {
   const timer = setInterval(flushMetrics, INTERVAL).unref();
-  // At `beforeExit`, a hook can still send something. After `process.exit()`, there is only `exit`.
-  // Our listeners come first, since the user's may shut the exporter down.
+  // Flush at `beforeExit`, when a hook can still send data, and at `exit`, the only event after
+  // `process.exit()`. Prepend the listeners, since the user's own may shut the exporter down.
   process.prependListener("beforeExit", flushMetrics);
   process.prependListener("exit", flushMetrics);
   return {

@@ -30,7 +30,7 @@ export interface Addon {
 export interface Metric {
   name: string;
   labels: [name: string, value: string][];
-  /** A counter has its increase, once. A histogram has times in seconds. */
+  /** A counter has one pair: its increase, and 1. A histogram's values are times in seconds. */
   values: [value: number, repetitions: number][];
 }
 
@@ -124,7 +124,7 @@ export interface RedisCall {
   waitForLimit(): Call<boolean>;
   /** Returns the failure to report if no answer has come within the `timeLimits`. */
   timedOut(): Outcome<null>;
-  /** Judges the reply to a commit, and waits for the replicas. */
+  /** Checks the server's reply to a commit, and waits for the replicas. */
   committed(reply: Key): Call<null>;
   /**
    * Interprets an error from the user's Redis client. Succeeds if the request must be sent again,

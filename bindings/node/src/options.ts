@@ -21,8 +21,9 @@ export interface LockOptions {
   /** The lock's label `class` in metrics. Name a kind of lock, and not a key. */
   class?: string | undefined;
   /**
-   * Whether other lock libraries use the key, and so need turns between tenure's waiters. tenure
-   * cannot see them poll, so by default a busy queue gives them one turn in 20 s.
+   * Whether other lock libraries use the key. If so, tenure leaves them chances to take the lock
+   * between its own waiters. It cannot see them poll, so by default a busy queue leaves one such
+   * chance in 20 s.
    */
   otherLibraries?: boolean | undefined;
   /** The least validity that a new lease must have. A grant with less time left is undone. */
@@ -31,7 +32,10 @@ export interface LockOptions {
   nodeLimit?: number | undefined;
   /** How long the servers remember the last fencing token: 10 minutes by default. */
   fenceRetention?: number | undefined;
-  /** Whether `forceRelease` may destroy a value that no lock library writes. Off by default. */
+  /**
+   * Whether `forceRelease` may delete the key if its value looks like data, and not like any
+   * library's lock. Off by default.
+   */
   overwriteData?: boolean | undefined;
   /** For a quorum, the longest TTL that any client uses: 30 s by default. */
   maxTtl?: number | undefined;

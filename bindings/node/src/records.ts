@@ -1,4 +1,4 @@
-// What calls report. Times are in milliseconds.
+// The results of `ping` and `inspect`. Times are in milliseconds.
 
 import type * as native from "./native.js";
 
@@ -25,8 +25,8 @@ export interface Inspection {
   /** The first hundred holders of permits. */
   permitHolders: { holder: string; permits: number; ttlLeft: number }[];
   /**
-   * The number of waiters in the server's queue, where a client with over eight callers has only a
-   * few; `null` for a quorum.
+   * The number of waiters in the server's queue; `null` for a quorum. A client with more than eight
+   * waiting callers puts only a few of them in that queue.
    */
   waiting: number | null;
   /** The first hundred waiters, in order. */

@@ -25,7 +25,10 @@ export interface TlsOptions {
   key?: Pem | undefined;
   /** The name in the server's certificate, if it is not the host in the address. */
   servername?: string | undefined;
-  /** With `false`, any certificate is accepted, so anybody on the path can grant locks. */
+  /**
+   * With `false`, any certificate is accepted, so anybody on the network path can pose as the
+   * server and grant locks.
+   */
   rejectUnauthorized?: boolean | undefined;
 }
 
@@ -42,8 +45,9 @@ export interface ServerOptions {
   /** The password on the sentinels. */
   sentinelPassword?: string | undefined;
   /**
-   * How many replicas must have each grant and commit, like `?replicas=N` in the address. Count all
-   * replicas of a primary, or a failover can promote one that lacks them.
+   * How many replicas must have each grant and commit, like `?replicas=N` in the address. Set it to
+   * the number of all the primary's replicas. Otherwise a failover can promote a replica that lacks
+   * a grant or commit.
    */
   replicas?: number | undefined;
   /** Certificates and keys from memory. The address must begin with `rediss`. */
@@ -123,7 +127,10 @@ function addressOf(given: unknown): string {
   return text("address", given);
 }
 
-/** Adds `replicas=N` to the address, except for a store, which has none. The library checks N. */
+/**
+ * Adds `replicas=N` to the address, unless it is that of a store, which has no replicas. The
+ * library checks N.
+ */
 function withReplicas(address: string, replicas: unknown): string {
   if (replicas !== undefined && typeof replicas !== "number") {
     throw wrongType("replicas", "a number", replicas);
@@ -134,7 +141,10 @@ function withReplicas(address: string, replicas: unknown): string {
   return `${address}${address.includes("?") ? "&" : "?"}replicas=${String(replicas)}`;
 }
 
-/** Joins addresses with commas. One without a scheme would count as part of the previous one. */
+/**
+ * Joins addresses with commas. In a list, each needs a scheme, or it would be parsed as part of the
+ * previous address.
+ */
 function joined(addresses: string[]): string {
   const lacksScheme = addresses.some((one) => !one.includes("://") && one !== "local:");
   if (addresses.length > 1 && lacksScheme) {
@@ -184,7 +194,8 @@ function pem(name: string, value: unknown): string | undefined {
 
 /** The certificates that Node.js itself trusts. */
 function authoritiesOfNode(): string {
-  // Loading this module takes milliseconds, which programs without TLS need not pay.
+  // Load `node:tls` only here, since that takes milliseconds, which programs without TLS need not
+  // pay.
   const tls = createRequire(__filename)("node:tls") as {
     rootCertificates: string[];
     getCACertificates?: () => string[];

@@ -1,5 +1,6 @@
-// Runs the statements of a fence through the user's function, or on a connection of pg or mysql2,
-// without loading either package. The engine has the rules.
+// Runs the statements that fence an SQL transaction, through the user's function or on a connection
+// of pg or mysql2. It loads neither package. The engine chooses the statements and checks the
+// results.
 
 import { addon } from "./addon.js";
 import { valueOf, wrongType } from "./errors.js";
@@ -45,7 +46,8 @@ export async function fence(held: Held, db: unknown, given: unknown): Promise<vo
       if (valueOf(steps.failed(describe(error)))) {
         continue;
       }
-      // The user's retry logic may know this error, such as a serialization failure.
+      // Rethrow the driver's own error, such as a serialization failure, which the user's retry
+      // logic may recognize.
       throw error;
     }
     valueOf(steps.answered(firstValue(result)));
@@ -123,7 +125,7 @@ interface Pg {
   query(query: object): Promise<unknown>;
 }
 
-/** Reads the rows as text, whichever conversions the user has set. */
+/** Adapts a pg client. It reads rows as text, whichever type parsers the user has set. */
 function overPg(client: Pg): Driver {
   const asText = { getTypeParser: (): unknown => String };
   return {

@@ -21,8 +21,8 @@ interface Thread {
 }
 
 /**
- * Returns this thread's value of that name, and makes it at first use. It is stored on the addon,
- * which outlives a reset of modules.
+ * Returns this thread's value called `name`, and creates it at first use. The value is stored on
+ * the addon, so that it survives a reset of the module cache, as under Jest.
  */
 export function perThread<T>(name: string, make: () => T): T {
   const values = addon() as unknown as Record<symbol, T | undefined>;
@@ -49,8 +49,8 @@ export function host(): Host {
 export function useBell(): void {
   const state = thread();
   if (state.bellUsers === 0) {
-    // Defer to the next turn: Node.js serves up to 1000 wake-ups in a row, which would starve
-    // timers and sockets.
+    // Call the listeners in the next turn of the event loop. Node.js delivers up to 1000 wake-ups
+    // in a row, so handling them at once would starve timers and sockets.
     state.host.openBell(() => void nextTurn().then(callListeners));
   }
   state.bellUsers += 1;
@@ -134,8 +134,9 @@ export function stopListening(number: number): boolean {
 }
 
 /**
- * Begins a call, and passes its outcome on in a later turn of the event loop. Returns a function
- * that cancels the call, and says whether that was in time to withhold the outcome.
+ * Begins a call, and passes its outcome to `onOutcome` in a later turn of the event loop. Returns a
+ * function that cancels the call. That function returns `true` if it has prevented the call of
+ * `onOutcome`.
  */
 export function begin<T>(
   call: Call<T>,
@@ -163,7 +164,8 @@ export function begin<T>(
   const early = call.poll(host(), number);
   if (early) {
     stop();
-    // A loop of calls that end at their first poll must not starve timers.
+    // Deliver the outcome in the next turn of the event loop. Otherwise a loop of calls that finish
+    // at their first poll would starve timers.
     void nextTurn().then(() => {
       onOutcome(early);
     });
@@ -175,8 +177,8 @@ export function begin<T>(
 }
 
 /**
- * Resolves in the next turn of the event loop. Fake timers replace `setImmediate`, perhaps before
- * this module is loaded, but not `scheduler.yield`.
+ * Resolves in the next turn of the event loop. It uses `scheduler.yield`, which fake timers leave
+ * alone. They do replace `setImmediate`, perhaps before this module is loaded.
  */
 export function nextTurn(): Promise<void> {
   return scheduler.yield();

@@ -1,5 +1,5 @@
 // Sends guarded reads and commits through the user's ioredis or node-redis client, without loading
-// either package. The engine has the rules.
+// either package. The engine builds the requests and decides what is allowed.
 
 import { types } from "node:util";
 
@@ -28,7 +28,8 @@ interface Connection {
 /** @internal */
 export async function read(held: Held, redis: unknown, command: unknown): Promise<unknown> {
   const words = wordsOf("command", command);
-  // ioredis returns bytes only from methods such as `getBuffer`, so we take those names too.
+  // ioredis returns bytes only from methods such as `getBuffer`. So accept such a name as the
+  // command, and strip its suffix.
   const name = String(words[0]);
   const wantsBytes = isIoredis(redis) && name.endsWith("Buffer");
   if (wantsBytes) {
@@ -82,7 +83,8 @@ async function inTime(call: RedisCall, answer: Promise<unknown>): Promise<unknow
     if (reply !== CLOSED) {
       return reply;
     }
-    // A closed client's engine times nothing, but the call must still end, so fall back on a timer.
+    // The client is closed, so its engine no longer measures the time limit. The call must still
+    // end, so fall back on a timer.
     const [first, last] = call.timeLimits();
     const silence = new Promise((resolve) => {
       timer = setTimeout(resolve, Math.min(first + last, MAX_DELAY), NO_ANSWER);
@@ -134,8 +136,9 @@ function overIoredis(redis: Ioredis, wantsBytes: boolean): Connection {
   if (redis.options.role === "slave") {
     throw invalid("redis", 'its role is "slave", but guarded data needs a client of the primary');
   }
-  // ioredis would put its prefix before every key of the script, also before those of the lock. No
-  // call can turn that off, so the command is built by a view of the client with other options.
+  // ioredis would put its `keyPrefix` before every key of the script, including the lock's keys,
+  // and a single call cannot turn that off. So build the command through a view of the client that
+  // has no prefix.
   const view = Object.create(redis, {
     options: { value: { ...redis.options, keyPrefix: "", enableAutoPipelining: false } },
     sendCommand: { value: redis.sendCommand.bind(redis) },
@@ -143,7 +146,7 @@ function overIoredis(redis: Ioredis, wantsBytes: boolean): Connection {
   return {
     keyPrefix: redis.options.keyPrefix,
     send([name, ...rest]): Promise<unknown> {
-      // A cluster finds the keys only of a command in lower case.
+      // Use lower case, since ioredis's `Cluster` otherwise does not find the command's keys.
       const command = String(name).toLowerCase();
       return wantsBytes ? view.callBuffer(command, rest) : view.call(command, rest);
     },

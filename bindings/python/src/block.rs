@@ -1,11 +1,13 @@
 //! Ties a hold to a `with` statement, so that the lock is released even if a signal handler raises
 //! an exception.
 //!
-//! Python may raise a signal handler's exception before the first line of any function, so
-//! `__enter__` is native. `__exit__` must wait, which only Python code may do. But the `with`
-//! statement looks `__exit__` up before it calls `__enter__`, and drops the bound method at its
-//! end, whether or not that method has run. So the bound `__exit__` carries a [`Scope`], which
-//! releases what is still held then.
+//! Python may raise a signal handler's exception before the first line of any Python function, so
+//! `__enter__` is native. `__exit__` cannot be native, since it must wait for the release, and all
+//! waiting is done in Python. So an exception can skip it.
+//!
+//! But a `with` statement looks up `__exit__` before it calls `__enter__`, and drops the bound
+//! method at its end, whether or not that method has run. So the bound `__exit__` carries a
+//! [`Scope`], which releases the lock when it is dropped, if the lock is still held.
 
 use pyo3::{
     intern,
@@ -28,7 +30,7 @@ impl Block {
         Self
     }
 
-    /// Begins a block that needs the lock. A loss never interrupts it.
+    /// Begins a `with` block that needs the lock. Losing the lease does not interrupt the block.
     fn __enter__(slf: Bound<'_, Self>) -> PyResult<Bound<'_, Self>> {
         let held = held_of(slf.as_any())?;
         let Held { hold, blocks } = held.get();
@@ -38,8 +40,9 @@ impl Block {
     }
 }
 
-/// The base class of asyncio's guards. `async with` drops `__aexit__` before it has run, so here
-/// the guard itself carries the [`Scope`].
+/// The base class of asyncio's guards. Here the guard itself carries the [`Scope`] that releases
+/// the lock when dropped. The bound `__aexit__` cannot, since `async with` drops it before its
+/// coroutine has run.
 #[pyclass(frozen, subclass, module = "tenure._native")]
 pub(crate) struct AsyncBlock;
 
@@ -51,13 +54,13 @@ impl AsyncBlock {
         Self
     }
 
-    /// Begins a block that needs the lock. A loss cancels it.
+    /// Begins an `async with` block that needs the lock. Losing the lease cancels the block.
     fn __aenter__<'py>(slf: &Bound<'py, Self>) -> PyResult<Bound<'py, PyAny>> {
         let scope = intern!(slf.py(), "_scope");
         if slf.getattr(scope)?.is_none() {
             slf.setattr(scope, Scope::new(held_of(slf.as_any())?))?;
         }
-        // This only creates the coroutine.
+        // `_begin` is async, so this call only creates its coroutine, and runs no Python code.
         slf.call_method0(intern!(slf.py(), "_begin"))
     }
 }

@@ -13,7 +13,8 @@ impl Bell {
     #[new]
     fn new(socket: RawSocket) -> Self {
         let socket = adopt(socket);
-        // If the socket is full, it is readable already. If it is closed, nobody waits.
+        // Ignore a failed write. A full socket is readable already, and nobody waits on a closed
+        // one.
         Self(bridge::Bell::new(move || _ = (&socket).write(&[0])))
     }
 

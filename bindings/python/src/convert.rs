@@ -1,8 +1,9 @@
 //! Turns failures into Python's exceptions.
 //!
 //! Each interpreter of a process has its own exception classes, and `mod_wsgi` runs programs in
-//! sub-interpreters. So no static may cache a class, as `import_exception!` does. The exceptions are
-//! also created at once, since `PyO3` may finish a lazy one in the main interpreter.
+//! sub-interpreters. So no static may cache a class, which rules out `import_exception!`.
+//! Exceptions are also created eagerly, since `PyO3` may instantiate a lazy one in the main
+//! interpreter.
 
 use pyo3::{exceptions::PyRuntimeError, ffi, prelude::*, types::PyDict};
 use tenure::error::ErrorKind;

@@ -138,23 +138,25 @@ impl Held {
     }
 }
 
-/// Warns about a guard that is dropped without a release, and keeps its lock held. A `__del__` in
-/// Python would swallow the exception of a signal handler.
+/// Warns about a guard that is dropped without a release, and keeps its lock held. This is not a
+/// `__del__` in Python, since that would swallow an exception from a signal handler.
 impl Drop for Held {
     fn drop(&mut self) {
         if !self.is_open() || self.is_in_block() || self.valid_for().is_none() {
             return;
         }
         Python::try_attach(|py| {
-            // An exception drops only the values of the statement that it aborts, since its
-            // traceback keeps all variables. So this guard never reached the caller, and its lock
-            // can be released.
+            // If an exception is propagating, the guard was a temporary of the aborted statement,
+            // since the traceback keeps all variables alive. So the caller never got the guard.
+            // Return, and let the drop release its lock.
             if PyErr::occurred(py) {
                 return;
             }
-            // After `if lock.try_acquire():` the work still runs, so the lease must go on.
+            // Keep the lock held. Code such as `if lock.try_acquire():` drops the guard at once,
+            // but its work still needs the lock.
             HOST.keep(&self.hold);
-            // Imports fail late in the exit.
+            // Skip the warning while the interpreter exits. Late in the exit, even the import in
+            // `is_finalizing` fails.
             if !is_finalizing(py).unwrap_or(true)
                 && let Err(error) = self.warn_of_drop(py)
             {

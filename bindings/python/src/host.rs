@@ -1,4 +1,4 @@
-//! The host of all clients.
+//! The process-wide registry of clients.
 
 use std::sync::{Arc, LazyLock};
 

@@ -1,8 +1,9 @@
 //! The module `tenure._native`. It only starts, polls and cancels calls.
 //!
-//! The public API is written in Python, which also does all the waiting, on a socket. So signals,
-//! gevent and the end of the interpreter never meet a Rust frame. `tenure/_native.pyi` describes
-//! this module, and the crate `tenure-bridge` has all that does not depend on Python.
+//! The public API is written in Python, which also does all the waiting, on a socket. So no Rust
+//! frame is on the stack when a signal handler runs, gevent switches greenlets, or the interpreter
+//! ends. `tenure/_native.pyi` describes this module, and the crate `tenure-bridge` has all that
+//! does not depend on Python.
 
 mod block;
 mod call;
@@ -58,8 +59,8 @@ fn _native(module: &Bound<'_, PyModule>) -> PyResult<()> {
     Log::global();
     metrics::start();
     #[expect(unsafe_code, reason = "PyO3 has no safe way to run code after the interpreter")]
-    // SAFETY: the function calls no Python API. If Python has no room for it, keys that are held at
-    // the exit end with their TTL.
+    // SAFETY: `at_exit` calls no Python API. If Python's table of exit functions is full, keys that
+    // are held at the exit expire with their TTL.
     unsafe {
         pyo3::ffi::Py_AtExit(Some(at_exit));
     }

@@ -8,8 +8,8 @@ pub(crate) struct Blocks {
     /// The ID of the latest lookup of `__exit__`, until a block is entered with it or the bound
     /// method is dropped.
     unclaimed: Option<u64>,
-    /// The IDs of the open blocks; `None` for a block without a lookup, such as that of an
-    /// `ExitStack`.
+    /// The IDs of the open blocks. A block has `None` if `__exit__` was not looked up on the guard
+    /// before it was entered, as with an `ExitStack`.
     open: Vec<Option<u64>>,
 }
 

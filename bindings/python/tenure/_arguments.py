@@ -117,7 +117,8 @@ def whole(name: str, value: object, least: int = 0, most: int = _MAX_COUNT) -> i
 def text(name: str, value: object) -> str:
     if not isinstance(value, str):
         raise wrong_type(name, "a str", value)
-    # Detect surrogates without a UnicodeEncodeError, which would keep the possibly secret text.
+    # Detect lone surrogates by a round trip. A strict encoding would raise UnicodeEncodeError,
+    # which holds the text, and that may be a secret.
     if not value.isascii() and value.encode(errors="replace").decode() != value:
         raise Invalid(f"{name}: it has a lone surrogate, which UTF-8 cannot encode")
     return value

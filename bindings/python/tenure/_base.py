@@ -1,4 +1,4 @@
-"""What the blocking API and the asyncio API share: all that does not wait."""
+"""The code that the blocking API and the asyncio API share. None of it waits."""
 
 from __future__ import annotations
 
@@ -68,7 +68,8 @@ class View(Generic[T]):
 
     def __get__(self, guard: object, owner: type | None = None) -> T:
         if guard is None:
-            # `help` and `create_autospec` look for the methods here.
+            # On access through the class, return the wrapper's class, so that `help` and
+            # `create_autospec` find its methods.
             return cast(T, self._kind)
         return self._kind(guard)
 
@@ -78,8 +79,8 @@ class Hold:
 
     # If set, dropping the guard releases its lock.
     _scope: _native.Scope | None = None
-    # The reader's guard that a downgrade has made of this writer. This reference keeps it alive
-    # until the end of the writer's block.
+    # The read guard that a downgrade of this write guard has returned. This reference keeps the
+    # read guard alive until the write guard's `with` block ends.
     _reader: Hold | None = None
 
     def __init__(self, held: _native.Held, codec: Codec = DEFAULT) -> None:
@@ -105,7 +106,7 @@ class Hold:
         )
 
     def _take_over(self, writer: Hold) -> None:
-        """Takes over from a downgraded writer. In its block, this guard counts as entered."""
+        """Ties this read guard to the block of the downgraded ``writer``, if it is in one."""
         if writer._scope or writer._held.is_in_block():
             self._scope = _native.Scope(self._held)
             writer._reader = self
@@ -123,7 +124,7 @@ class Hold:
         if not self._held.is_open():
             return None
         if loss := self._loss():
-            # The servers may be out of reach, and the caller must learn of the loss at once.
+            # Release in the background and raise at once, since the servers may be out of reach.
             self._held.abandon()
             raise loss
         return self._held.release()
@@ -138,7 +139,7 @@ class Hold:
             logger.warning("%s", failure)
         elif not isinstance(failure, Unavailable):
             raise failure
-        # After `Unavailable`, the work is done, and the engine logs and repeats the release.
+        # `Unavailable` is ignored: the work is done, and the engine logs and retries the release.
 
 
 class LockHold(Hold):
@@ -210,8 +211,8 @@ class RunHold(LockHold):
             return None
         return datetime.fromtimestamp(self._scheduled, timezone.utc)
 
-    # Lets type checkers tell a run from `Skipped`. A real method would let a signal handler run
-    # between `if run:` and `with run:`.
+    # `__bool__` lets type checkers tell a run from `Skipped`. At run time it must not be Python
+    # code, in which a signal handler could raise between `if run:` and `with run:`.
     if TYPE_CHECKING:
 
         def __bool__(self) -> Literal[True]: ...
@@ -226,11 +227,13 @@ class RunHold(LockHold):
         return self._held.fail(code)
 
     def _leave(self, error: BaseException | None) -> _native.Call[None] | None:
-        # Even after a loss by the local clock, the servers may still accept the result.
+        # Send the result even if the lease has expired by the local clock, since the servers may
+        # still accept it.
         return self._held.release() if _is_success(error) else self._held.fail(None)
 
     def _judge(self, failure: Error, error: BaseException | None) -> None:
-        # The engine does not resend an unconfirmed result, so others may see the job as failed.
+        # After a successful block, raise even `Unavailable`. The engine does not resend an
+        # unconfirmed result, so others may see the job as failed.
         if _is_success(error):
             raise failure
         logger.warning("%s", failure)

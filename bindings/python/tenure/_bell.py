@@ -33,7 +33,7 @@ class Bell:
 
     @property
     def is_inherited(self) -> bool:
-        """Whether a parent process created this bell. uWSGI forks without Python's hooks."""
+        """Whether a parent process created this bell. Fork hooks cannot tell: uWSGI skips them."""
         return self._process != os.getpid()
 
     def sleep(self, timeout: float | None) -> None:
@@ -48,15 +48,16 @@ class Bell:
             if timeout is None or error.args != ("timed out",):
                 raise
         except OSError:
-            # A greenlet survives a fork, and finds the socket closed.
+            # Ignore the error in a forked child: a waiting greenlet survives the fork, and finds
+            # that the child has closed the inherited socket.
             if not self.is_inherited:
                 raise
 
     def move_to_this_thread(self) -> None:
         """Lets another thread than the creator wait: gevent ties a socket to its thread.
 
-        A plain socket is left alone. Moving it would release the GIL, and a fork without Python's
-        hooks must not find this thread asking for the GIL.
+        A plain socket is left alone, since moving it would release the GIL. If this thread were
+        waiting for the GIL during a fork that skips Python's hooks, the child would hang.
         """
         if type(self.socket).__module__ != "socket" and not self.is_inherited:
             self.socket = socket.socket(fileno=self.socket.detach())

@@ -33,7 +33,8 @@ class Codec(NamedTuple):
         return self._commands(commands, '[("SET", key, 9)]')
 
     def _commands(self, commands: Iterable[Sequence[object]], example: str) -> list[list[bytes]]:
-        # A set has no order, and a dict would lose its values.
+        # Refuse these types although they are iterable. A set has no order, and iterating over a
+        # dict would drop its values.
         is_other_iterable = isinstance(commands, (str, bytes, set, frozenset, dict))
         if is_other_iterable or not isinstance(commands, Iterable):
             raise _arguments.wrong_type("commands", f"a list such as {example}", commands)
@@ -65,7 +66,8 @@ class Codec(NamedTuple):
                 return word.encode(self.encoding, self.encoding_errors)
             except UnicodeError:
                 raise Invalid(f"{name}: it has text that {self.encoding} cannot encode") from None
-        # Avoid `repr`: for a subclass, such as an enum or a NumPy float, it is not a number.
+        # Do not format numbers with `repr`: for a subclass, such as an enum or a NumPy float, it
+        # gives more than the digits.
         if isinstance(word, int) and not isinstance(word, bool):
             return b"%d" % word
         if isinstance(word, float):

@@ -1,4 +1,4 @@
-"""The checks by which `locked` covers the whole body of a function, or refuses it."""
+"""Checks for the decorator `locked`, which refuses a function whose body would run unlocked."""
 
 from __future__ import annotations
 
@@ -25,7 +25,8 @@ _LAZY = (
 
 
 def longest_wait(wait: Seconds | None, skip_if_busy: bool) -> float | None:
-    # A call that waits without a limit would never be skipped.
+    # With `skip_if_busy` and no `wait`, make one attempt. A call that waited without a limit would
+    # never be skipped.
     if _arguments.flag("skip_if_busy", skip_if_busy) and wait is None:
         return 0
     return _arguments.wait("wait", wait)
@@ -42,13 +43,14 @@ def check_function(function: Callable[..., object]) -> None:
 def check_result(function: Callable[..., object], result: object) -> None:
     """Raises if ``result`` is lazy work, which would run after the release.
 
-    Only a call shows whether a wrapper runs the function that it wraps.
+    `check_function` is not enough: only a call shows whether a wrapper runs the wrapped function.
     """
     if inspect.iscoroutine(result):
         result.close()
         raise TypeError(f"{NEEDS_ASYNCIO}, and must await its coroutines instead of returning one")
     if inspect.isawaitable(result) and _hides_async(function):
-        # A wrapper has started the body as a task.
+        # A synchronous wrapper has started the async body as a task, which would outlive the lock.
+        # Cancel it.
         if cancel := getattr(result, "cancel", None):
             cancel()
         raise TypeError(NEEDS_ASYNCIO)

@@ -46,7 +46,7 @@ class Lost(Error):
     __module__ = "tenure"
 
     def __init__(self, message: str, reason: str = "gone") -> None:
-        # Celery rebuilds an error from its args.
+        # Put `reason` into `args` too, since Celery rebuilds an error from its `args`.
         super().__init__(message, reason)
         self.reason = reason
 

@@ -26,8 +26,8 @@ class Data:
     """
 
     __module__ = "tenure"
-    # Each access to `guard.data` makes a new instance, so patching one must fail instead of doing
-    # nothing.
+    # Each access to `guard.data` makes a new instance, so patching one would have no effect.
+    # `__slots__` makes such a patch fail instead.
     __slots__ = ("_guard",)
 
     def __init__(self, guard: _Block) -> None:

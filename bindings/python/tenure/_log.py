@@ -28,8 +28,8 @@ class _Forwarder:
     def flush(self) -> None:
         with self._logging:
             for level, text, fields in _native.take_log():
-                # The prefix avoids clashes with the log record's other attributes, which `logging`
-                # forbids.
+                # Prefix the field names, since `logging` refuses an `extra` key that clashes with
+                # an attribute of the log record.
                 extra = {f"tenure_{name}": value for name, value in fields.items()}
                 try:
                     logger.log(level, "%s", text, extra=extra)

@@ -23,8 +23,8 @@ MetricsHook: TypeAlias = Callable[[str, float, Mapping[str, str]], object]
 # A metric's name, its labels, and its values, each with how often it occurred.
 _Entry: TypeAlias = tuple[str, list[tuple[str, str]], list[tuple[float, int]]]
 
-# The seconds between reports. Reporting each count at once would make every lock compete for the
-# GIL.
+# The seconds between reports. Reporting each measurement at once would make every lock operation
+# compete for the GIL.
 _INTERVAL = 1.0
 
 # In seconds: how long a fork or the exit waits for a hook that another thread is calling.
@@ -52,7 +52,8 @@ def report_metrics(hook: MetricsHook | None) -> None:
     flush_metrics()
     current_hook = hook
     _native.set_metrics_enabled(hook is not None)
-    # Last in, first out: the final report comes before the shutdown of the user's exporter.
+    # Register the final report again. `atexit` runs the latest handler first, so the report then
+    # comes before the user's exporter shuts down.
     atexit.unregister(_finish)
     atexit.register(_finish)
 
@@ -85,15 +86,16 @@ class _Reporter:
         except BaseException as error:
             # Let the client's next call try to start the thread again.
             self._started.release()
-            # The lack of a thread, as during the exit, or of a descriptor must not fail the lock.
+            # Do not fail the user's lock call if no thread can start, as during the exit, or if no
+            # file descriptor is left.
             if not isinstance(error, RuntimeError | Unavailable):
                 raise
 
     def _run(self, bell: Bell) -> None:
         """The loop of the reporting thread.
 
-        It wakes only for new counts: a fork without Python's hooks, as by an idle master of uWSGI,
-        must not find this thread asking for the GIL.
+        It wakes only when there are new metrics. If it were waiting for the GIL during a fork that
+        skips Python's hooks, as by an idle uWSGI master, the child would hang.
         """
         try:
             bell.move_to_this_thread()
@@ -104,7 +106,8 @@ class _Reporter:
                         return
                     self.flush()
         except OSError:
-            # A greenlet survives a fork, and finds the socket closed.
+            # Ignore the error in a forked child: a greenlet survives the fork, and finds that the
+            # child has closed the inherited socket.
             if not bell.is_inherited:
                 raise
 
@@ -131,7 +134,7 @@ def _report(entries: list[_Entry], hook: MetricsHook) -> None:
                 try:
                     hook(name, value, dict(labels))
                 except Exception:
-                    # The other values may still arrive, and one message is enough.
+                    # Go on with the other values, but log only the first failure.
                     if not has_failed:
                         _logger.exception("the metrics hook failed for %s", name)
                     has_failed = True

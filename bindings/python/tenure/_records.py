@@ -1,4 +1,4 @@
-"""What calls report. Times are in seconds."""
+"""The result types of calls such as ``inspect`` and ``ping``. Times are in seconds."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ class PermitHolder:
 
 @dataclass(frozen=True, kw_only=True)
 class Inspection:
-    """The state of a lock at one moment. It is for people: only acquiring is safe.
+    """The state of a lock at one moment. It is for display. To act safely, acquire the lock.
 
     Attributes:
         holder: The holder's label; ``shared`` for readers and permit holders, and ``None``
@@ -35,8 +35,8 @@ class Inspection:
         last_fencing_token: The fencing token of the last grant, while the servers remember it.
         permits_in_use: The permits that are taken, or the number of readers.
         permit_holders: The first hundred of their holders.
-        waiting: The number of waiters in the server's queue, where a client with over eight callers
-            has only a few; ``None`` for a quorum.
+        waiting: The number of waiters in the server's queue; ``None`` for a quorum. A client with
+            more than eight waiting callers puts only a few of them in that queue.
         waiters: The first hundred, in order.
         fault: Why the lock cannot be acquired although it is free.
     """
@@ -59,7 +59,7 @@ class Inspection:
 
 @dataclass(frozen=True, kw_only=True)
 class Leader:
-    """The leader of an election: the value that it campaigned with, and its term."""
+    """An election's leader: the value that it campaigned with, and its fencing token."""
 
     value: str
     fencing_token: int

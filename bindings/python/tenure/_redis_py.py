@@ -29,7 +29,8 @@ _COPIED_OF_TLS = ["ssl_ca_certs", "ssl_certfile", "ssl_keyfile", "ssl_cert_reqs"
 # Before redis-py 6, the name was not checked by default.
 _IGNORED_OF_TLS = ["ssl_check_hostname"]
 
-# `ssl.TLSVersion.TLSv1_2`, the oldest that tenure speaks. Importing `ssl` takes milliseconds.
+# The value of `ssl.TLSVersion.TLSv1_2`, the oldest version that tenure speaks. It is a literal,
+# since importing `ssl` takes milliseconds.
 _TLS_1_2 = 0x0303
 
 _REMEDIES = {
@@ -44,8 +45,8 @@ _ADVICE = (
     "(docs/python.md#testing-without-a-server)"
 )
 
-# The dummy password for a user who has none. A user with `nopass` accepts any password, and tenure
-# sends no empty one.
+# The dummy password for a user who has none. It is needed since tenure never sends an empty
+# password, and it works since a Redis user with `nopass` accepts any.
 _NO_PASSWORD = "nopass"
 
 
@@ -59,7 +60,7 @@ def arguments_of(
     settings = {**pool.connection_kwargs, **replace}
     _refuse_unsupported(settings)
     query = {"db": settings.get("db") or 0}
-    # redis-py keeps the unknown parameters of its URL.
+    # Copy tenure's `?replicas=N`. redis-py keeps unknown URL parameters among its settings.
     if "replicas" in settings:
         query["replicas"] = settings["replicas"]
     if scheme.startswith("rediss"):
@@ -82,8 +83,8 @@ def codec_of(redis: object, replace: Mapping[str, Any]) -> Codec:
     settings = _pool_of(redis).connection_kwargs
     encoder = settings.get("encoder_class")
     return Codec(
-        # `replace={"encoding": None}` only lets the keys of locks be UTF-8. The stored data keeps
-        # the client's encoding.
+        # If `replace` sets the encoding to None, fall back on the client's. That replacement only
+        # allows UTF-8 for the keys of locks, and must not change how data is stored.
         encoding=replace.get("encoding") or settings.get("encoding") or DEFAULT.encoding,
         encoding_errors=settings.get("encoding_errors") or DEFAULT.encoding_errors,
         decode_responses=bool(settings.get("decode_responses")),
@@ -117,7 +118,8 @@ def _pool_of(redis: object) -> Any:
 
 def _scheme_of(pool: Any) -> str:
     kind = pool.connection_class
-    # Any other class may connect to another server than its settings name.
+    # Accept only the library's known connection classes. Any other class may connect to a different
+    # server than its settings name.
     if not _is_of_library(kind) or kind.__name__ not in _SCHEMES:
         raise Invalid(f"connection_class: {kind.__name__} is not supported; {_ADVICE}")
     return _SCHEMES[kind.__name__]
@@ -208,7 +210,8 @@ def _credentials(provider: object) -> object:
     method = getattr(provider, "get_credentials", None)
     # The method of redis-py's base class only raises an error.
     is_abstract = getattr(method, "__qualname__", None) == "CredentialProvider.get_credentials"
-    # An async method may need the program's loop, and renewals must not wait for that loop.
+    # Refuse an async method too. It may need the program's event loop, and renewals must not wait
+    # for that loop.
     if method is None or is_abstract or inspect.iscoroutinefunction(method):
         raise Invalid(
             f"credential_provider: {type(provider).__name__} has no blocking get_credentials(), "

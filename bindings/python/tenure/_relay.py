@@ -21,7 +21,8 @@ class Relay:
         self.is_open = True
         self._gates: dict[int, _thread.LockType] = {}
         self._new_gate: Callable[[], _thread.LockType]
-        # gevent may have patched sockets but not threads, whose locks would block its hub.
+        # If gevent has patched sockets, use its semaphores and greenlets. It may not have patched
+        # threads, and a thread's lock would block gevent's event loop.
         if socket.socket.__module__.startswith("gevent"):
             self._new_gate = importlib.import_module("gevent.lock").Semaphore
             importlib.import_module("gevent").spawn(self._run)
@@ -34,8 +35,8 @@ class Relay:
         gate = self._new_gate()
         gate.acquire()
         self._gates[number] = gate
-        # `_run` clears `is_open` and then wakes all gates, so either it or this check wakes the new
-        # gate.
+        # If the relay has stopped, wake the new gate here. There is no race: `_run` clears
+        # `is_open` before it wakes all gates, so either `_run` or this check wakes the gate.
         if not self.is_open:
             self._wake(number)
         return gate

@@ -1,4 +1,4 @@
-"""The threads that work for engines, which never call Python themselves."""
+"""Python threads that log events and fetch credentials, since engines never call Python."""
 
 from __future__ import annotations
 
@@ -29,7 +29,8 @@ def start_thread(name: str, run: Callable[..., None], *arguments: object) -> Non
     if _thread.start_new_thread.__module__ == "_thread":
         threading.Thread(target=run, name=name, args=arguments, daemon=True).start()
     else:
-        # Under gevent, a threading.Thread survives a fork, and prints an error when it ends.
+        # Under gevent, avoid threading.Thread: it would survive a fork, and print an error when it
+        # ends.
         _thread.start_new_thread(run, arguments)
 
 
@@ -38,10 +39,12 @@ def _run(service: _native.Service, bell: Bell, work: Callable[[], None]) -> None
         bell.move_to_this_thread()
         while service.is_assigned_to(bell.native) and bell.socket.recv(64):
             work()
-        # The last events may have come while a handler ran.
+        # Run once more after the service has ended, since its last events may have arrived while
+        # `work` ran.
         if not bell.is_inherited:
             work()
     except OSError:
-        # A greenlet survives a fork, and finds the socket closed.
+        # Ignore the error in a forked child: a greenlet survives the fork, and finds that the child
+        # has closed the inherited socket.
         if not bell.is_inherited:
             raise

@@ -136,14 +136,15 @@ class ClientBase(Shared):
         return client
 
     def __getstate__(self) -> dict[str, Any]:
-        """The settings, with the password."""
+        """Returns the settings for pickling. They include the password."""
         addresses = self._native.addresses()
         if "memory://" in _SEPARATOR.split(addresses):
             raise TypeError(
                 "cannot pickle a client of memory:// or its locks: the copy would have a table of "
                 "its own, and exclude nobody; use a server, or local:"
             )
-        # A plain tuple, since a worker with an earlier release lacks the class.
+        # Pickle the codec as a plain tuple, since a worker with an older version of tenure lacks
+        # the class `Codec`.
         return vars(self) | {"_native": addresses, "_codec": tuple(self._codec)}
 
     def __setstate__(self, state: dict[str, Any]) -> None:
@@ -205,8 +206,8 @@ def _addresses(given: str, password_file: str | None, parameters: dict[str, str]
     """
     absolute = _native.absolute(given, password_file)
     addresses = _SEPARATOR.split(absolute)
-    # A further `://` means that the engine has added a scheme, which only a single address may
-    # omit.
+    # If `absolute` has more `://` than `given`, the engine has added a missing scheme. An address
+    # may omit its scheme only if it is not in a list.
     if len(addresses) > 1 and absolute.count("://") > given.count("://"):
         raise Invalid("address: each address in a list needs its scheme, such as `redis://`")
     return ",".join(_with_parameters(address, parameters) for address in addresses)

@@ -22,7 +22,8 @@ _DIALECTS = {
     "sqlite3": "sqlite",
 }
 
-# For error messages: the function to pass for an ORM, by a method that identifies its transaction.
+# For error messages: maps a method by which an ORM's object is recognized to the function that the
+# user should pass instead.
 _FUNCTIONS = {"execute_query_dict": "tx.execute_query_dict", "execute_sql": "db.execute_sql"}
 
 
@@ -51,7 +52,7 @@ def check_arguments(db: object, model: object, dialect: object) -> None:
 
 
 def is_function(db: object) -> bool:
-    # A scoped session and a connection of sqlite3 can be called too.
+    # Exclude SQLAlchemy's scoped sessions and sqlite3's connections, which are callable too.
     return callable(db) and not is_session(db) and not hasattr(db, "cursor")
 
 
@@ -60,7 +61,8 @@ def is_session(db: object) -> bool:
 
 
 def is_async(db: object) -> bool:
-    # The methods of a connection from asyncpg's pool are plain functions.
+    # Recognize asyncpg by `fetchrow`, since the methods of its pooled connections are not coroutine
+    # functions.
     return hasattr(db, "fetchrow") or inspect.iscoroutinefunction(getattr(db, "commit", None))
 
 

@@ -1,4 +1,4 @@
-"""Runs the statements of a fence through a function. The engine has the rules."""
+"""Runs the SQL statements that fence a transaction. The engine chooses and checks them."""
 
 from __future__ import annotations
 
@@ -42,7 +42,8 @@ def advance(steps: _native.SqlFence, run: RunSql) -> Awaitable[object] | None:
 
 def rows_of(statement: str, result: Any) -> object:
     if is_in_pipeline(result):
-        # Leaving a pipeline block synchronizes, which ends the implicit transaction of autocommit.
+        # Make psycopg run the statement: leaving a pipeline block sends a sync. With autocommit,
+        # that also ends the implicit transaction.
         with result.connection.pipeline():
             pass
     return fetch(statement, result)

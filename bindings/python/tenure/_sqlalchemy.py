@@ -1,4 +1,4 @@
-"""Fences the sessions and connections of SQLAlchemy. Only their use imports that package."""
+"""Fences SQLAlchemy's sessions and connections. It imports SQLAlchemy only when used."""
 
 from __future__ import annotations
 
@@ -32,7 +32,8 @@ def fence_session(held: _native.Held, session: Any, model: object) -> None:
         connection = session.connection(bind_arguments={"mapper": mapper})
     fence_connection(held, connection)
     refuse_unfenced_writes(session, connection, mapper)
-    # In asyncio, an expired attribute cannot load itself.
+    # `expire_all` discards what was read before the fence. In asyncio, an expired attribute cannot
+    # load itself on access, so note the loaded attributes and reload them below.
     loaded = _loaded_attributes(session) if getattr(connection.dialect, "is_async", False) else []
     session.expire_all()
     if loaded:
@@ -61,9 +62,10 @@ def _default_connection(session: Any) -> Any:
 
 
 def _has_its_data_elsewhere(session: Any) -> bool:
-    """Whether the mistake is evident before the work begins, and not only at its first write.
+    """Whether the default database has no models, while one with models has the fence table.
 
-    Only Flask-SQLAlchemy lists the models of each database.
+    This reveals a fence on the wrong database before the work begins, and not at its first write.
+    It works only with Flask-SQLAlchemy, which lists the models of each database.
     """
     import sqlalchemy
 
@@ -95,7 +97,7 @@ def _load_again(session: Any, loaded: list[tuple[Any, list[str]]]) -> None:
         state = sqlalchemy.inspect(instance)
         if len(state.identity) == 1:
             keys[state.mapper, tuple(names)].append(state.identity[0])
-    # A query also fills the expired objects that it finds.
+    # Reload the objects in bulk: a query refreshes the expired objects that it finds.
     for (mapper, attributes), values in keys.items():
         query = sqlalchemy.select(mapper).options(*(_loader(mapper, name) for name in attributes))
         for start in range(0, len(values), _KEYS_PER_QUERY):
@@ -103,7 +105,8 @@ def _load_again(session: Any, loaded: list[tuple[Any, list[str]]]) -> None:
             session.execute(query.where(is_wanted)).unique().all()
     for instance, names in loaded:
         if not sqlalchemy.inspect(instance).dict.keys() >= set(names):
-            # The object of a row that an earlier holder has deleted stays expired.
+            # The refresh fails if an earlier holder has deleted the row. The object then stays
+            # expired.
             with contextlib.suppress(sqlalchemy.exc.InvalidRequestError):
                 session.refresh(instance, names)
 

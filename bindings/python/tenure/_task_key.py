@@ -1,4 +1,4 @@
-"""The key of a decorated function, from the arguments of each call."""
+"""Builds the lock's key for a decorated function from the arguments of each call."""
 
 from __future__ import annotations
 
@@ -25,7 +25,8 @@ _FORMATTER = string.Formatter()
 
 _BRACES = "write {{ and }} for a literal brace"
 
-# Matches text that may show a memory address or a set. Only the values can tell whether it does.
+# Matches text that may show a memory address or a set, and so differ between processes. After a
+# match, `_check_stable` inspects the values to be sure.
 _SUSPECT = re.compile(r" at 0x|\{[^{]*, ")
 
 # Limits the objects that `_parts` visits, since a value may refer to most objects of the program.
@@ -83,8 +84,9 @@ class KeyMaker:
         values = {}
         for name in names & bound.arguments.keys():
             kind = self._signature.parameters[name].kind
-            # A key function need not use all its parameters, and its `*args` are not those of the
-            # function.
+            # If the key comes from a function, skip the parameters that the caller left out, since
+            # that function need not use them. Skip its `*args` too, which differ from those of the
+            # decorated function.
             is_unused = name not in given or kind is kind.VAR_POSITIONAL
             if kind is not kind.VAR_KEYWORD and not (callable(self._key) and is_unused):
                 values[name] = bound.arguments[name]
@@ -95,8 +97,8 @@ class KeyMaker:
         """The values of a template's fields."""
         if not self._names:
             return {}
-        # Fill in the keyword-only parameters that the key does not use. A decorator may supply
-        # them, which moves no other argument.
+        # Give a dummy value to each keyword-only parameter that the key does not use, so that
+        # `bind` succeeds. A decorator may supply such a parameter, which shifts no other argument.
         supplied = {
             name: None
             for name, one in self._signature.parameters.items()
@@ -105,7 +107,8 @@ class KeyMaker:
         try:
             bound = self._signature.bind(*args, **supplied | kwargs)
         except TypeError as error:
-            # A decorator may supply what is missing, and then no position is certain.
+            # The call does not fit the signature, perhaps since a decorator adds arguments.
+            # Positions are then unreliable, so accept only values that were passed by keyword.
             if missing := self._names - kwargs.keys():
                 raise TypeError(
                     f"locked: the call does not fit the function's parameters ({error}), so "
@@ -131,7 +134,7 @@ def _fill(template: str, values: Mapping[str, object]) -> str:
 
 
 def _check_stable(name: str, text: str, value: object) -> None:
-    """Refuses a text that another process would not get from an equal value."""
+    """Raises `Invalid` if ``text`` could differ between processes for an equal ``value``."""
     if not _SUSPECT.search(text):
         return
     addresses = {int(digits, 16) for digits in re.findall(r" at 0x([0-9a-fA-F]+)", text)}
@@ -190,8 +193,8 @@ def _field_with_own_width(template: str) -> str | None:
     return None
 
 
-# The cache makes this warn once for each template. It is not an error, since callers that share the
-# template do exclude each other.
+# The cache makes this warn only once for each template. A warning is enough, since callers that use
+# the same faulty template still exclude each other.
 @functools.lru_cache
 def _warn_of_width(template: str, field: str) -> None:
     logger.warning(

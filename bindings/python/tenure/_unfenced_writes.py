@@ -1,4 +1,4 @@
-"""Refuses the writes that a session of SQLAlchemy sends past its fence.
+"""Refuses writes that a fenced session of SQLAlchemy sends over an unfenced connection.
 
 With binds or its own ``get_bind``, a session has a transaction on each of several connections.
 """
@@ -15,8 +15,8 @@ NAME_A_MODEL = "name a model of the guarded data: guard.fence(session, Item)"
 # The key under which `Session.info` stores the session's `_SessionFences`.
 _FENCES = "tenure.fences"
 
-# Matches textual SQL that writes. SQLAlchemy does not parse such SQL, so only its first word can
-# tell.
+# Matches raw SQL text that writes. SQLAlchemy does not parse such text, so it is judged by its
+# first word after any comments.
 _TEXTUAL_WRITE = re.compile(
     r"(\s|--[^\n]*\n|/\*((?!\*/).)*\*/)*(INSERT|UPDATE|DELETE|REPLACE|MERGE|TRUNCATE)\b",
     re.IGNORECASE | re.DOTALL,
@@ -49,7 +49,8 @@ class _SessionFences:
     def add(self, session: Any, fenced: Any, mapper: Any) -> None:
         self._fenced.append(fenced)
         self._mappers.append(mapper)
-        # No public attribute lists the connections that the transaction has already.
+        # Watch the connections that the transaction already has. Only a private attribute lists
+        # them.
         begun = getattr(session.get_transaction(), "_connections", {})
         for connection, *_ in begun.values():
             self._watch(connection)
@@ -84,7 +85,8 @@ class _SessionFences:
         context: Any,
         _is_many: object,
     ) -> None:
-        # Allow the statements of a further fence, which write to `tenure_fences`.
+        # Allow anything on a fenced connection. Also allow the statements that fence another
+        # connection, which write to `tenure_fences`.
         if connection in self._fenced or "tenure_fences" in statement:
             return
         if not getattr(context, "is_crud", False) and not _TEXTUAL_WRITE.match(statement):

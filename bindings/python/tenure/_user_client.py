@@ -1,4 +1,4 @@
-"""Sends guarded reads and commits through the user's client. The engine has the rules."""
+"""Sends guarded reads and commits, which the engine builds, through the user's client."""
 
 from __future__ import annotations
 
@@ -34,10 +34,10 @@ _NIL = f"tenure:nil:{secrets.token_hex(16)}"
 
 
 class Connection:
-    """The user's client of redis-py or valkey-py. Only its use imports that package."""
+    """Wraps the user's redis-py or valkey-py client. It imports that package on demand."""
 
     def __init__(self, client: Any, method: Literal["read", "commit"], *, is_async: bool) -> None:
-        """``method`` is the guard's method that was given the client."""
+        """``method`` names the guard's method that was called, for error messages."""
         packages = (kind.__module__.partition(".")[0] for kind in client.__class__.__mro__)
         package = next((name for name in packages if name in _NAMES), None)
         self.package = package or "redis"
@@ -97,7 +97,8 @@ def error_line(error: Exception) -> str:
     kind = type(error).__name__
     if kind == "ResponseError":
         return str(error)
-    # The cluster client itself refuses a call whose keys are in different slots.
+    # redis-py's cluster client refuses keys in different slots before it sends anything. Report
+    # that as the server's CROSSSLOT error.
     if kind.endswith("ClusterException") and "same key slot" in str(error):
         return f"CROSSSLOT {error}"
     return f"{_CODES.get(kind, kind + ':')} {error}"
@@ -169,8 +170,8 @@ class CommitBase:
         self._held = held
         self._connection = connection
         self._writes = _writes_class(connection.package)(connection)
-        # Warn if the commit is never entered. `__del__` would run for each commit, and swallow a
-        # signal handler's exception.
+        # Warn if the commit is never used in a `with` block. Use `weakref.finalize`, since a
+        # `__del__` would run for every commit, and could swallow a signal handler's exception.
         message = "guard.commit() was never entered, so it has written nothing; use it in `with`"
         self._warning = weakref.finalize(self, warnings.warn, message, RuntimeWarning, 2)
 

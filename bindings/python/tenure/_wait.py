@@ -21,8 +21,8 @@ from ._relay import Relay
 T = TypeVar("T")
 G = TypeVar("G")
 
-# The most waiters with a `Bell` of their own. That wakes a waiter fastest, but takes two
-# descriptors, so further waiters share a `Relay`.
+# The maximum number of waiters with their own `Bell` (a wake-up socket pair). That is the fastest
+# way to wake a waiter, but takes two file descriptors, so further waiters share a `Relay`.
 _MAX_OWN_BELLS = 32
 
 # The longest single wait, in seconds. Some systems refuse much longer timeouts.
@@ -112,7 +112,7 @@ def unchanged(result: T) -> T:
 
 
 def undo(call: _native.Call[T], answer: tuple[object] | None) -> None:
-    """Cancels a call, or releases what it has acquired, which a traceback would keep alive."""
+    """Cancels a call, and releases any lock in ``answer``, which a traceback would keep held."""
     call.cancel()
     match answer:
         case [_native.Held() as held] | [{"held": _native.Held() as held}]:
@@ -139,7 +139,7 @@ def _kind_of_user() -> object:
     return threading.get_native_id()
 
 
-# Drop the inherited bells right after a fork, since a daemon closes all its descriptors, and then
-# reuses their numbers for other files.
+# Drop the inherited bells right after a fork, which closes their sockets. A daemon closes all its
+# descriptors and reuses their numbers, so dropping the bells later could close unrelated files.
 if hasattr(os, "register_at_fork"):
     os.register_at_fork(after_in_child=_bells.clear)

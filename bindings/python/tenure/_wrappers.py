@@ -1,8 +1,8 @@
-"""Notices when a decorator below `locked` gives the arguments of a call to other parameters.
+"""Detects a decorator below `locked` that shifts arguments, and so makes the lock's key wrong.
 
-A wrapper shows the signature of the function that it wraps, whether it passes the arguments on
-unchanged or puts a connection before them. Only that function sees the difference, so a check
-goes between it and its wrapper.
+A wrapper reports the signature of the function that it wraps, even if it inserts an argument, such
+as a connection, before the caller's. The shift shows only when the wrapped function is called, so
+a `Check` is put between that function and its wrapper.
 """
 
 from __future__ import annotations
@@ -36,7 +36,9 @@ class Assumption:
 
         A wrapper may convert an argument, as from an ID to its record.
         """
-        # An argument that is still in its place may also be the result of a conversion.
+        # Collect the arguments that are no longer in their position. An argument that is still in
+        # its position is left out: if another parameter gets the same object, that may be the
+        # result of a conversion, and not of a shift.
         places = zip(self.positional, received.args, strict=False)
         moved = [before for before, after in places if before is not after]
         moved += self.positional[len(received.args) :]
@@ -59,8 +61,8 @@ class Assumption:
                 )
 
 
-# The assumptions of the calls that have not reached their innermost function yet, each with its
-# check.
+# For each call that has not reached the decorated function yet: the `Check` in front of that
+# function, and the `Assumption` that it must verify.
 _assumptions: ContextVar[tuple[tuple[Check, Assumption], ...]]
 _assumptions = ContextVar("tenure.assumptions", default=())
 
@@ -131,7 +133,7 @@ def insert_check(function: Callable[..., object]) -> Check | None:
         # Some built-in functions have no signature.
         return None
     for cell in getattr(wrapper, "__closure__", None) or ():
-        # A cell may be empty.
+        # Reading an empty closure cell raises ValueError.
         with contextlib.suppress(ValueError):
             if cell.cell_contents is wrapped:
                 cell.cell_contents = check
@@ -172,7 +174,8 @@ def _innermost_wrapper(function: Any) -> tuple[Any, Any]:
         elif inspect.ismethod(function):
             function = function.__func__
         elif hasattr(function, "__wrapped__"):
-            # The caches of functools change no argument, and keep their function out of reach.
+            # Skip the cache wrappers of functools. They change no argument, and the function that
+            # they call cannot be replaced with a `Check`.
             if type(function).__name__ != "_lru_cache_wrapper":
                 found = (function, function.__wrapped__)
             function = function.__wrapped__

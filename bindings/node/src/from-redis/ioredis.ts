@@ -77,7 +77,8 @@ function connection(options: Fields): Connection {
 }
 
 function tls(name: string, given: unknown): Fields | Error | undefined {
-  // A string names a built-in TLS profile of ioredis, unless it comes from `?tls=true` in a URL.
+  // Refuse a string, which names a built-in TLS profile of ioredis. The exception is "true", which
+  // comes from `?tls=true` in a URL.
   if (typeof given === "string" && given !== "" && given !== "true") {
     return unsupported(name, OWN_TLS);
   }

@@ -29,8 +29,9 @@ type Provider =
     };
 
 /**
- * The lifetime, in milliseconds, that we give to a streaming provider's credentials. Such a
- * provider has new credentials minutes before the old ones expire.
+ * The lifetime, in milliseconds, that we give to a streaming provider's credentials. Asking again
+ * after this time is soon enough, since such a provider has new credentials minutes before the old
+ * ones expire.
  */
 const STREAMED_LIFETIME = 60_000;
 
@@ -74,13 +75,14 @@ export function optionsOfPool(pool: Fields): Fields {
     const lent = lender.execute((client) => {
       options = fields(client.options);
     });
-    // A closing pool lends nothing, which is reported below.
+    // Ignore the rejection from a closing pool. `options` then stays undefined, which is reported
+    // below.
     lent.catch(() => undefined);
   }
   if (options === undefined) {
     throw invalid("redis", `the pool has no idle connection; await its connect(), or ${HIDDEN}`);
   }
-  // The pool adds the prefix itself.
+  // Prefer the pool's own `keyPrefix`, since the pool adds the prefix itself.
   return { ...options, keyPrefix: pool._keyPrefix ?? options.keyPrefix };
 }
 
@@ -111,7 +113,8 @@ function connection(options: Fields): Connection {
   const socket = fields(options.socket);
   const { host, port, path } = socket;
   const { database, username, password } = options;
-  // A client has already turned a URL of a Unix socket into its path.
+  // Ignore the URL if `path` is set: for a Unix socket, node-redis has already turned the URL into
+  // that path.
   const hasUrl = isSet(options.url) && !isSet(path);
   const ofUrl = hasUrl ? partsOfUrl("url", text("url", options.url)) : {};
   const replicas = new URLSearchParams(String(options.url).split("?")[1]).get("replicas");
@@ -122,8 +125,8 @@ function connection(options: Fields): Connection {
   // node-redis wraps even a fixed login in a provider. Prefer the fixed login, which the engine can
   // use without the event loop.
   if (isSet(options.credentialsProvider) && !isSet(all.password)) {
-    // Version 5 disables maintenance notifications with RESP2, which is its default, so that
-    // setting reveals the protocol.
+    // Detect RESP2. If `RESP` is not set, `maintNotifications` reveals the protocol: node-redis 5
+    // defaults to RESP2, and then sets that option to "disabled".
     const hasResp2 =
       options.RESP === 2 || (options.RESP ?? options.maintNotifications) === "disabled";
     all.credentials = credentialsOf(options.credentialsProvider as Provider, hasResp2);
@@ -148,8 +151,8 @@ function credentialsOf(provider: Provider, hasResp2: boolean): (() => Promise<Co
 }
 
 /**
- * Converts a provider's result to a login. With RESP3, node-redis sends no user name without a
- * password, and so logs in as `default`.
+ * Converts a provider's result to a login. With RESP3 and no password, node-redis omits the user
+ * name too, and so logs in as `default`. This function does the same.
  */
 function onlyLogin({ username, password }: Login, hasResp2: boolean): Connection {
   if (!isSet(password) && !hasResp2) {

@@ -1,4 +1,4 @@
-// What ioredis and node-redis have in common, and its form as the arguments of a client.
+// Turns the settings that ioredis and node-redis have in common into the arguments of `new Client`.
 
 import { isIPv6 } from "node:net";
 import { resolve } from "node:path";
@@ -37,8 +37,8 @@ export interface Connection extends Place {
 }
 
 /**
- * Throws if an address map such as `natMap` is set. With one, the other client connects to other
- * addresses than the servers announce.
+ * Throws if an address map such as `natMap` is set. Such a map redirects the addresses that the
+ * servers announce, which tenure does not support.
  */
 export function refuseMap(name: string, map: unknown): void {
   if (typeof map === "function" || Object.keys(fields(map)).length > 0) {
@@ -89,8 +89,8 @@ export function ofServer(server: Connection, prefix: unknown): RedisSettings {
 }
 
 /**
- * Returns the settings for a cluster. All nodes have one login and one kind of TLS, but the options
- * may give those to only some nodes.
+ * Returns the settings for a cluster. tenure uses one login and one TLS setting for all nodes, so
+ * each is taken from the first node that has it.
  */
 export function ofCluster(nodes: Connection[], prefix: unknown): RedisSettings {
   const hosts = nodes.map((node) => hostAndPort(node, 6379));
@@ -101,7 +101,7 @@ export function ofCluster(nodes: Connection[], prefix: unknown): RedisSettings {
   return settings(`-cluster://${hosts.join(",")}?`, toAll, { prefix });
 }
 
-/** A primary that sentinels name. */
+/** The settings for a primary that is found through sentinels. */
 export interface Monitored {
   name: unknown;
   sentinels: Place[];
@@ -141,8 +141,8 @@ function settings(middle: string, connection: Connection, options: Fields): Redi
 }
 
 /**
- * The dummy password for a user who has none. A user with `nopass` accepts any password, and tenure
- * sends no empty one.
+ * The dummy password for a user who has none. It is needed since tenure never sends an empty
+ * password, and it works since a Redis user with `nopass` accepts any.
  */
 export const NO_PASSWORD = "nopass";
 

@@ -1,4 +1,4 @@
-// The options of `tls.connect`, which both libraries pass on.
+// Copies the options of `tls.connect`, which both ioredis and node-redis accept.
 
 import { isDeepStrictEqual } from "node:util";
 

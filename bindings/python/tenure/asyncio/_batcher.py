@@ -1,4 +1,4 @@
-"""Serves all orders that wait for a lock in one event loop with one hold."""
+"""Serves the orders that wait for a lock in one event loop in batches, with one hold each."""
 
 from __future__ import annotations
 
@@ -20,18 +20,19 @@ K = TypeVar("K", bound=Hashable)
 T = TypeVar("T")
 R = TypeVar("R")
 
-# The exception classes that callers see unchanged once the work has their order. Any other class
-# would wrongly tell a caller that its order was not run.
+# The exception classes that are passed on unchanged to a caller whose order has reached the work.
+# Any other class would wrongly tell the caller that its order was not run.
 _KINDS_FROM_WORK = (Lost, Refused, Unavailable)
 _KINDS_FROM_LOCK = (*_KINDS_FROM_WORK, Busy, Closed, Invalid)
 
-# How the message of a `BatchError` ends, if the work has got the order and if it has not.
+# The two endings of a `BatchError` message: for an order that reached the work, and for one that
+# did not.
 _PERHAPS_STORED = "this order may have been stored; see __cause__, and retry only with the same ID"
 _NOT_RUN = "this order was not run; see __cause__"
 
 
 class BatchError(Error):
-    """A batch has failed, perhaps over another order.
+    """A batch has failed, perhaps because of another order.
 
     This order may have been stored, unless the batch failed before its work began.
     ``__cause__`` is the original error, if there is one. All callers of the batch see that same
@@ -50,8 +51,8 @@ class Batcher(Generic[K, T, R]):
         sales = Batcher(lambda sku: client.lock(f"stock:{sku}", max_hold=60), sell_all, wait=5)
         is_sold = await sales.submit(7, order_id, quantity)
 
-    A batch is one ordinary acquisition, which orders join until it is granted or full.
-    At its grant, it fills its vacant seats from the other batches that wait for the same key.
+    A batch acquires the lock in the ordinary way, and accepts orders until it gets the lock or is
+    full. If it then has room, it takes orders from the key's other waiting batches.
     Create one batcher and share it. Each event loop has its own batches.
 
     Args:
@@ -81,8 +82,9 @@ class Batcher(Generic[K, T, R]):
         self._work = work
         self._wait = _positive_wait(wait)
         self._max_size = _arguments.whole("max_size", max_size, least=1)
-        # The waiting batches of each loop and key, oldest first. Only its batches keep a queue
-        # alive, so idle keys and closed loops leave nothing here.
+        # The queue of waiting batches for each loop and key, oldest first. The references are weak,
+        # and only a queue's batches keep it alive. So idle keys and closed loops leave nothing
+        # here.
         self._queues: weakref.WeakValueDictionary[
             tuple[asyncio.AbstractEventLoop, K], _Queue[T, R]
         ] = weakref.WeakValueDictionary()
@@ -116,7 +118,8 @@ class Batcher(Generic[K, T, R]):
             return await call.reply
         finally:
             call.leave()
-            # An error's traceback has this frame, and the call has the error. Break that cycle.
+            # Break a reference cycle: `call` refers to its error, whose traceback refers to this
+            # frame.
             del call
 
     def _join(self, loop: asyncio.AbstractEventLoop, key: K, call: _Call[T, R]) -> None:
@@ -132,7 +135,8 @@ class Batcher(Generic[K, T, R]):
         batch.add(call)
         queue[batch] = None
         batch.task = contextvars.Context().run(loop.create_task, self._run(key, batch))
-        # Unlike `finally`, this also runs if the task is cancelled before its first step.
+        # Finish in a done callback. Unlike a `finally` in `_run`, it also runs if the task is
+        # cancelled before its first step.
         batch.task.add_done_callback(lambda task: self._finish(key, batch, task))
 
     def _postpone(self, key: K, call: _Call[T, R], error: Error) -> None:
@@ -148,7 +152,8 @@ class Batcher(Generic[K, T, R]):
 
     async def _run(self, key: K, batch: _Batch[T, R]) -> dict[str, R]:
         lock = self._lock_of(key)
-        # A lock of the blocking API would stop the loop, and then stay held.
+        # Refuse a lock of the blocking API: acquiring it would block the event loop, and it would
+        # never be released.
         if not isinstance(lock, Lock):
             raise TypeError("lock_of: it must return a tenure.asyncio.Lock")
         async with lock.acquire(wait=self._wait) as guard:
@@ -175,7 +180,7 @@ class Batcher(Generic[K, T, R]):
 
     def _finish(self, key: K, batch: _Batch[T, R], task: asyncio.Task[dict[str, R]]) -> None:
         """Answers or postpones each call of a batch whose task has ended."""
-        # The traceback of the task's error has the batch, so a reference back would be a cycle.
+        # Drop the task to avoid a reference cycle, since its error's traceback refers to the batch.
         batch.task = None
         error = asyncio.CancelledError() if task.cancelled() else task.exception()
         if error is not None:
@@ -195,9 +200,9 @@ class Batcher(Generic[K, T, R]):
 
     def _turn_away(self, key: K, call: _Call[T, R], error: Error) -> None:
         """Postpones or fails a call whose batch did not get the lock."""
-        # A batch may be older than the call and time out first, so the call joins the next one. If
-        # two batches in a row are unavailable, the lock has given up early, and joining again would
-        # spin.
+        # The batch may be older than this call, and time out before the call's deadline. So after
+        # `Busy` or `Unavailable`, move the call to the next batch. But a second `Unavailable` in a
+        # row means that the lock fails before its wait ends, so retrying would spin.
         if isinstance(error, Busy) or (isinstance(error, Unavailable) and not call.was_unavailable):
             self._postpone(key, call, error)
         else:
@@ -212,13 +217,14 @@ class _Call(Generic[T, R]):
     order: T
     # The end of the call's wait, on the loop's clock.
     deadline: float
-    # The future that the caller awaits. A cancelled caller leaves its batch only at its next step,
-    # but this future is done at once.
+    # The future that the caller awaits. Cancelling the caller marks it as done at once, although
+    # the call leaves its batch only when the caller's task next runs.
     reply: asyncio.Future[R]
-    # The one batch that counts this call among its callers.
+    # The batch that this call currently belongs to.
     batch: _Batch[T, R] = field(init=False)
-    # Ends the wait of a postponed call. The first batch began no later than the call, so the lock
-    # ends that wait in time, and only the lock can tell whether it was busy or unavailable.
+    # The timer that fails a postponed call at its deadline. A call has none in its first batch:
+    # that batch began no later than the call, so its wait for the lock ends in time. And only that
+    # wait can tell whether the lock was busy or unavailable.
     timer: asyncio.TimerHandle | None = None
     # Whether the call's previous batch ended with `Unavailable`.
     was_unavailable: bool = False
@@ -245,7 +251,7 @@ class _Batch(Generic[T, R]):
         self.queue = queue
         # Acquires the lock and runs the work. `None` once it has ended.
         self.task: asyncio.Task[dict[str, R]] | None = None
-        # How many calls still want an answer, whether they are waiting or taken.
+        # How many calls still want an answer, in `waiting` and `taken` together.
         self.callers = 0
         # The calls that wait for the lock, as a set in the order of arrival.
         self.waiting: dict[_Call[T, R], None] = {}
@@ -267,7 +273,8 @@ class _Batch(Generic[T, R]):
 
     def fill(self, max_size: int) -> None:
         """Moves calls with new IDs here from other batches, until there are `max_size` IDs."""
-        # A cancelled batch has left the queue, and would take the calls down with it.
+        # A cancelled batch has left the queue. It must take no calls, since they would fail with
+        # it.
         if self not in self.queue:
             return
         ids = {call.order_id for call in self._live_calls()}
@@ -303,7 +310,8 @@ class _Batch(Generic[T, R]):
             yield from batch._live_calls()
 
 
-# An ordered set of waiting batches, since thousands of them may leave at once, in any order.
+# The waiting batches of one key, as an ordered set. Removal must be cheap, since thousands of
+# batches may leave at once, in any order.
 _Queue: TypeAlias = OrderedDict[_Batch[T, R], None]
 
 

@@ -36,7 +36,7 @@ class Client(ClientBase):
         return Lock(self._lock(key, options), key, self._codec)._from(self.lock, key, **options)
 
     def lock_all(self, keys: Iterable[Key], **options: Unpack[OptionsWithWait]) -> LockSet:
-        """The locks at all these keys, as one."""
+        """Returns a set that acquires the locks at all these keys together."""
         native, named = self._lock_all(keys, options)
         return LockSet(native, named, self._codec)._from(self.lock_all, list(named), **options)
 
@@ -101,7 +101,8 @@ class Client(ClientBase):
                 raises `Lost`. By default, a loss cancels it.
             **options: Those of the lock.
         """
-        # Bad arguments are reported where they are written, and not at the first call.
+        # Check the arguments now, so that a bad one is reported at the decorator, and not at the
+        # first call.
         longest = _decorator.longest_wait(wait, skip_if_busy)
         _arguments.flag("without_cancellation", without_cancellation)
         _arguments.lock_options({}, options)

@@ -12,7 +12,8 @@ from .. import _native, _sql_data, _sql_steps
 from .._user_client import CommitBase, Connection, error_line, judge_commit, with_none
 from ._wait import wait
 
-# Awaits a guarded call on behalf of its guard.
+# The type of a guard's `_to_the_end`, which awaits a guarded call and postpones the cancellation
+# that a lost lease would cause.
 Runner: TypeAlias = Callable[[Coroutine[Any, Any, None]], Coroutine[Any, Any, None]]
 
 
@@ -40,7 +41,8 @@ async def _in_time(call: _native.RedisCall, connection: Connection, *, is_read: 
                 return request.result()
         call.raise_timeout()
     finally:
-        # A request that is not cancelled keeps its connection until it has read its own reply.
+        # Cancel the request only if this version of redis-py handles that safely. Otherwise let it
+        # keep its connection until it has read its own reply.
         if not request.done() and connection.can_cancel():
             request.cancel()
         # Retrieve any late error, which asyncio would otherwise log as never retrieved.
@@ -68,9 +70,10 @@ class Commit(CommitBase):
 def begin_fence(
     held: _native.Held, db: Any, model: object, dialect: str | None
 ) -> Callable[[], Coroutine[Any, Any, None]] | None:
-    """Returns the rest of the fence, unless it is done.
+    """Starts a fence. Returns an async function that finishes it, or ``None`` if it is done.
 
-    Whoever has a blocking connection or function cannot await, and would skip the fence.
+    A blocking connection or function is fenced at once. Its caller cannot await, so a deferred
+    fence would never run.
     """
     _sql_data.check_arguments(db, model, dialect)
     if dialect is not None and _sql_data.is_function(db):

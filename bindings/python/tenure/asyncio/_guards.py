@@ -32,8 +32,8 @@ class Data:
     """
 
     __module__ = "tenure.asyncio"
-    # Each access to `guard.data` makes a new instance, so patching one must fail instead of doing
-    # nothing.
+    # Each access to `guard.data` makes a new instance, so patching one would have no effect.
+    # `__slots__` makes such a patch fail instead.
     __slots__ = ("_guard",)
 
     def __init__(self, guard: _Block) -> None:
@@ -199,7 +199,8 @@ class _Block(_base.Hold, _native.AsyncBlock):
             return _data.Done()
         self._unawaited_fences += 1
 
-        # Python shows this name in its warning if the coroutine is never awaited.
+        # The coroutine is named `fence`, since Python shows its name in the warning if it is never
+        # awaited.
         async def fence() -> None:
             self._unawaited_fences -= 1
             await self._to_the_end(rest())
@@ -244,21 +245,24 @@ class _Block(_base.Hold, _native.AsyncBlock):
         watch, self._watch = self._watch, None
         is_only_loss = watch is not None and watch.stop()
         if loop and loop.is_closed():
-            # The task is being destroyed, and can neither work nor wait any longer.
+            # The loop is closed, so the task is being destroyed and cannot await. Release in the
+            # background.
             self._held.abandon()
             return
         if watch and watch.loss:
             self._held.abandon()
             if error is None or (is_only_loss and isinstance(error, asyncio.CancelledError)):
-                # The loss may have cancelled the rollback that followed a `Refused`; if so, raise
-                # that `Refused`. It must be this guard's own: in a retry inside `except Refused`,
-                # the earlier guard's would wrongly say that this guard has written nothing.
+                # The loss may have cancelled the block while it was rolling back after a `Refused`.
+                # If so, raise that `Refused`, but only if this guard was refused. In a retry inside
+                # `except Refused`, the error may be an earlier guard's, and would wrongly say that
+                # this guard has written nothing.
                 if self._was_refused and (refusal := _refusal_before(error)):
                     raise refusal
                 raise watch.loss from error
             return
         if isinstance(error, asyncio.CancelledError):
-            # Holders whose time runs out show that the lock is overloaded.
+            # Tell the engine that the work was cancelled, as by a timeout. It takes holders that
+            # run out of time as a sign that the lock is overloaded.
             self._held.record_cancelled_work()
         try:
             if call := self._leave(error):
@@ -342,7 +346,10 @@ class Acquiring(Coroutine[Any, Any, G], Generic[G]):
         self._acquire = acquire
 
     def without_cancellation(self) -> Acquiring[G]:
-        """The same acquisition, whose block a loss does not cancel, as for an async generator."""
+        """Returns this acquisition with a block that a loss does not cancel.
+
+        Use it in an async generator, for example.
+        """
 
         async def acquire() -> G:
             guard = await self._acquire
@@ -368,7 +375,7 @@ class Acquiring(Coroutine[Any, Any, G], Generic[G]):
         self._acquire.close()
 
     async def __aenter__(self) -> G:
-        """Acquires, and begins a block that a loss cancels."""
+        """Acquires the lock, and begins a block that is cancelled if the lease is lost."""
         self._guard = await self._acquire
         try:
             return await self._guard.__aenter__()

@@ -203,7 +203,7 @@ class Election(_base.Keyed, _base.NoContextManager):
     _USAGE = "async with election.campaign(value) as term:"
 
     def candidate(self, value: str) -> Lock:
-        """The lock whose holder leads, and shows this value, such as its address."""
+        """Returns a lock whose holder leads and publishes ``value``, such as its address."""
         native = self._native.candidate(_arguments.text("value", value))
         return Lock(native, self._key, self._codec)._from(self.candidate, value)
 
@@ -216,12 +216,12 @@ class Election(_base.Keyed, _base.NoContextManager):
         return _records.leader(await _wait.wait(self._native.leader()))
 
     def observe(self) -> AsyncIterator[Leader | None]:
-        """Yields the leader, and then each change. It can go on after `Unavailable`."""
+        """Yields the leader, then each change. Iteration can continue after `Unavailable`."""
         return _Observer(self._native.observe())
 
 
 class _Observer(AsyncIterator[Leader | None]):
-    """Iterates over an election's leaders. A generator would end at its first error."""
+    """Iterates over an election's leaders. Unlike a generator, it survives an error."""
 
     def __init__(self, native: _native.Observer) -> None:
         self._native = native

@@ -18,7 +18,7 @@ G = TypeVar("G")
 
 numbers = itertools.count()
 
-# For each loop, a function that returns its bell.
+# For each event loop, a function that returns its `LoopBell`. It is usually a weak reference.
 _bells: weakref.WeakKeyDictionary[asyncio.AbstractEventLoop, Callable[[], LoopBell | None]]
 _bells = weakref.WeakKeyDictionary()
 
@@ -62,7 +62,8 @@ class LoopBell(Bell):
         self._reading.add_done_callback(self._after_reading)
 
     async def _read_while_needed(self) -> None:
-        # Wake first, since a cancelled read may have consumed the byte for calls that are ready.
+        # Wake the listeners before the first read, since an earlier, cancelled read may have
+        # consumed their wake-up byte.
         self._wake_listeners()
         while self._listeners:
             await asyncio.get_running_loop().sock_recv(self.socket, 4096)
@@ -71,10 +72,10 @@ class LoopBell(Bell):
     def _after_reading(self, reading: asyncio.Task[None]) -> None:
         self._reading = None
         if not reading.cancelled():
-            # Reports an error to the loop.
+            # Re-raise the task's error, if any, so that the loop reports it.
             reading.result()
-        # Restart the reader if it is still needed: asyncio.run cancels all tasks at its end, and
-        # then waits while they release their locks.
+        # Restart the reading task if calls still wait. At its end, asyncio.run cancels all tasks,
+        # including that one, and then waits while the others release their locks.
         if self._listeners:
             self._start_reading()
 
@@ -89,8 +90,9 @@ def bell_of(loop: asyncio.AbstractEventLoop) -> LoopBell:
     if find and (known := find()) and not known.is_inherited:
         return known
     bell = LoopBell(loop)
-    # A loop keeps the bell that it watches until it is closed. If we kept it longer, the tasks
-    # that the loop leaves behind would stay alive as listeners, and keep their locks.
+    # If the loop watches the bell, it keeps the bell alive until it is closed, so store only a weak
+    # reference. A strong one would keep the closed loop's tasks alive as listeners, and their locks
+    # held.
     _bells[loop] = weakref.ref(bell) if bell.is_watched else lambda: bell
     return bell
 

@@ -13,17 +13,17 @@ from ._wait import bell_of, numbers
 
 T = TypeVar("T")
 
-# How many seconds a loss waits for a guarded call before it cancels the task. The call's server may
-# never answer.
+# How many seconds a pending guarded call may postpone the task's cancellation after a loss. The
+# limit is needed since the call's server may never answer.
 _PATIENCE = 1.0
 
 
 class LossWatch:
     """Watches a lease for the current task, by callbacks of its loop.
 
-    The engine reports most losses. But after a stop of the whole process, the loop may run
-    before the engine. So a timer of the loop also expires with the lease: the loop runs it
-    before the task can take its next step.
+    The engine reports most losses. But when a frozen process resumes, the loop may run before the
+    engine does. So a timer of the loop is also set to the end of the lease. The loop runs that
+    timer before the task can take its next step.
     """
 
     def __init__(self, held: _native.Held) -> None:
@@ -55,7 +55,8 @@ class LossWatch:
             return False
         if sys.version_info >= (3, 11):
             return self._task.uncancel() <= self._earlier_cancellations
-        # Python 3.10 does not count cancellations, so ours may hide one from outside.
+        # Python 3.10 does not count cancellations, so assume that ours was the only one. It may
+        # hide a cancellation from other code.
         return True
 
     async def postpone_for(self, call: Awaitable[T]) -> T:
@@ -77,7 +78,8 @@ class LossWatch:
                 # may end the block without another `await`.
                 self._cancel_after(0, loss)
         if loss and not self.loss:
-            # The task must not take another step.
+            # The call succeeded, but the lease is lost. Cancel now, and yield so that the
+            # cancellation arrives before the caller continues.
             self._cancel(loss)
             await asyncio.sleep(0)
         return result
@@ -88,7 +90,8 @@ class LossWatch:
         # The caller has released the lock inside the block.
         if not self._held.is_open():
             return
-        # Nothing is left to cancel. The loop must let go of the task, whose error keeps the guard.
+        # The task has ended, so stop watching. Otherwise our callbacks would keep the task alive,
+        # and through its error the guard.
         if self._task.done():
             self.stop()
             return
