@@ -138,7 +138,11 @@ export interface SqlFence {
   /** The statement to run next; `null` once the transaction is fenced. */
   statement(): string | null;
   answered(firstValue: number | undefined): Outcome<null>;
-  /** Whether the fence goes on after the driver's error. If not, the caller throws that error. */
+  /**
+   * Reports that the current statement has failed with this message of the driver. Returns true if
+   * the caller should run the next statement, and false if it should throw the driver's error.
+   * Fails if tenure has a more exact error, such as a missing transaction.
+   */
   failed(message: string): Outcome<boolean>;
 }
 

@@ -68,9 +68,10 @@ _assumptions = ContextVar("tenure.assumptions", default=())
 
 
 class Check:
-    """A proxy for a function, which verifies the key's assumptions before each call.
+    """A proxy for a function, which checks the arguments before each call.
 
-    It also passes for the function if a wrapper inspects it or uses it as a key.
+    The check fails if a decorator has shifted the arguments from which the lock's key was made.
+    The proxy forwards attributes, equality and hashing, so a wrapper can treat it as the function.
     """
 
     __slots__ = ("_function", "_signature")

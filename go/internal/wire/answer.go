@@ -65,7 +65,8 @@ type Answer struct {
 	Position int64
 	// LastFencingToken is the fencing token of the lock's last grant, or zero if the server has none.
 	LastFencingToken int64
-	// Spread is the mean head start at an overloaded lock, and otherwise zero.
+	// Spread is zero unless the lock is overloaded. A new waiter is then queued as if it had arrived earlier by a
+	// random time, its head start, and Spread is the mean of that time.
 	Spread time.Duration
 
 	// HasMore says that a release has left dead waiters at the head of the queue.

@@ -104,9 +104,9 @@ impl Leftovers {
         self.leaderless.entry(signal).or_insert_with(|| groups.collect());
     }
 
-    /// Records that all orphaned process groups are sent `signal` after the command's end. So that
-    /// no group is told twice to end, this cancels the pending delivery of that signal to
-    /// leaderless groups. SIGTERM cancels all pending deliveries.
+    /// Called when the command has ended, and tenure forwards `signal` to the process groups that
+    /// it has left. Drops the plan to send that signal later to groups whose leader has exited, so
+    /// that none gets it twice. SIGTERM drops the plans for all signals.
     pub(super) fn record_further_signal(&mut self, signal: i32) {
         self.leaderless.retain(|stop, _| signal != *stop && signal != SIGTERM);
     }

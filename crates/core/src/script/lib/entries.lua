@@ -19,8 +19,10 @@ local function is_outdated(grant_ttl, ticket, now)
   local ttl_ms, age_us = tonumber(grant_ttl), now - ticket
   if ttl_ms <= PROVISIONAL_TTL or age_us <= ttl_ms * 500 then return false end
   if age_us > ttl_ms * 1000 then return true end
-  -- A head start makes a ticket look some seconds older, so allow such a ticket the whole TTL.
-  -- Otherwise nearly every grant of an overloaded lock would need a confirmation.
+  -- Under overload, a random head start backdates a ticket, which then looks older than it is. Such
+  -- a ticket is a whole number of milliseconds, and the queue has the member DRAWS. Treat the
+  -- ticket as outdated only after a whole TTL. Otherwise nearly every waiter of an overloaded lock
+  -- would get a short grant that it must confirm.
   local is_drawn = ticket % 1000 == 0 and tonumber(redis.pcall('ZSCORE', KEYS[QUEUE], DRAWS))
   return not is_drawn
 end

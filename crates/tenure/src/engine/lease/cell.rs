@@ -290,8 +290,8 @@ impl LeaseCell {
     /// too.
     pub(crate) fn join(&self, group: &Arc<LeaseGroup>) {
         *self.group() = Some(Arc::clone(group));
-        // If the lease is already lost, the group has missed the report. Give it a deadline in the
-        // past, which makes it check all its leases.
+        // If the lease was lost before it joined, the `LeaseGroup` was not told. Pass a deadline in
+        // the past, so that its next check reads every lease and finds the loss.
         let is_lost = self.loss().is_some();
         group.add(if is_lost { Timestamp::default() } else { self.deadline() });
     }

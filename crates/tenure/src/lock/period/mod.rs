@@ -353,9 +353,9 @@ pub(super) fn micros(span: Duration) -> u64 {
     u64::try_from(span.as_micros()).unwrap_or(u64::MAX)
 }
 
-/// The shortest time for which a run is remembered. It is long so that no run is repeated if a
-/// clock is wrong for a while and then corrected. This costs no memory, since all periods of one
-/// length share one record key.
+/// The shortest time for which two records are kept: that of a fixed-length period, and that of a
+/// job's last run. It is long so that no run is repeated if a clock is wrong for a while and then
+/// corrected. This costs no memory, since all periods of one length share one record key.
 pub(super) const KEEP_RUN: Duration = Duration::from_secs(7 * 86_400);
 
 const MIN_PERIOD: Duration = Duration::from_secs(1);

@@ -70,7 +70,8 @@ struct Round {
 /// of another.
 struct Tally<'a> {
     own: Vec<&'a Vote>,
-    /// The votes of the foreign cluster that answers at the largest number of seed addresses.
+    /// The slot maps from a cluster other than the client's own. If several such clusters have
+    /// answered, this is the one at the most of the addresses that the user has listed.
     rival: Vec<&'a Vote>,
 }
 
