@@ -342,10 +342,8 @@ const TEXTS: &[(&str, NodeErrorKind, Effect)] = {
     ]
 };
 
-/// Removes the script location that Redis 6 puts before an error, as in `ERR Error running script
-/// (call to f_…): @user_script:3: @user_script: 3: -READONLY …`. Returns the failed command's error
-/// text.
-/// @user_script:3: @user_script: 3: -READONLY …`. Returns the failed command's error text.
+/// Returns the failed command's error text, without the script location that Redis 6 puts before it:
+/// `ERR Error running script (call to f_…): @user_script:3: @user_script: 3: -READONLY …`.
 fn without_place(error_text: &str) -> &str {
     let inner =
         error_text.rsplit_once("@user_script: ").and_then(|(_, inner)| inner.split_once(": "));
