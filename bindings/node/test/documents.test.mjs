@@ -8,7 +8,7 @@ import { promisify } from "node:util";
 
 import { transform } from "esbuild";
 
-import { snippets } from "./support/manual.mjs";
+import { load, snippets } from "./support/manual.mjs";
 import { recipe } from "./support/recipes.mjs";
 import { connectWithin, OPTIONS, server, TTL, uniqueKey, url } from "./support/servers.mjs";
 import { PATIENCE } from "./support/waits.mjs";
@@ -19,12 +19,6 @@ const PRINTED_ADDRESS = "redis://127.0.0.1:6379";
 async function transpile(source) {
   const { code } = await transform(source, { target: "node20", minifyWhitespace: true });
   return code;
-}
-
-/** Imports a snippet as a module. */
-function load(snippet) {
-  const source = snippet.replace('"tenure"', JSON.stringify(import.meta.resolve("tenure")));
-  return import(`data:text/javascript,${encodeURIComponent(source)}`);
 }
 
 /** Returns what the source prints. It must end by itself, without a warning. */

@@ -12,16 +12,9 @@ import {
   TracerProvider,
 } from "@opentelemetry/sdk-trace";
 
-import { snippets } from "./support/manual.mjs";
+import { load, snippets } from "./support/manual.mjs";
 import { connect, connectRival, server, uniqueKey, url } from "./support/servers.mjs";
 import { PATIENCE, rejection, until } from "./support/waits.mjs";
-
-/** Imports a snippet as a module, which can find packages only by their full URLs. */
-function load(snippet) {
-  const resolve = (_, name) => `from ${JSON.stringify(import.meta.resolve(name))}`;
-  const source = snippet.replaceAll(/from "(.*)"/g, resolve);
-  return import(`data:text/javascript,${encodeURIComponent(source)}`);
-}
 
 // As in a service, the recipe is imported before the SDK is set up.
 const { runTraced } = await load(snippets("docs/tracing.md")[0]);
@@ -90,10 +83,10 @@ test("the gap before the hold is the wait", async (t) => {
   assert.equal(call.status.code, SpanStatusCode.UNSET);
 });
 
-test("a timeout is busy, and has no hold", async (t) => {
+test("a refusal is busy, and has no hold", async (t) => {
   const key = uniqueKey();
   const rival = await connectRival(t).lock(key).acquire();
-  const error = await rejection(serve(connect(t).lock(key), query, 50));
+  const error = await rejection(serve(connect(t).lock(key), query, 0));
   await rival.release();
 
   const [call] = spans("lock", "request");

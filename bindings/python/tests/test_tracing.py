@@ -96,9 +96,9 @@ def test_the_call_returns_the_result_of_the_work(service):
     assert service.serve(lambda _: "sold") == "sold"
 
 
-def test_a_timeout_is_busy_and_has_no_hold(service, rival, key):
+def test_a_refusal_is_busy_and_has_no_hold(service, rival, key):
     with rival.lock(key).acquire(), pytest.raises(tenure.Busy) as raised:
-        service.serve(service.query, wait=0.05)
+        service.serve(service.query, wait=0)
 
     call, _ = service.spans("lock", "request")
     assert call.attributes == {"tenure.key": key, "tenure.error": "busy"}

@@ -169,11 +169,10 @@ func TestTheGapBeforeTheHoldIsTheWait(t *testing.T) {
 	}
 }
 
-func TestATimeoutIsBusyAndHasNoHold(t *testing.T) {
+func TestARefusalIsBusyAndHasNoHold(t *testing.T) {
 	s := newService(t)
 	s.holdAsRival()
-	// A wait that ends before the server's first reply is unavailable, so leave time for that reply.
-	err := Run(t.Context(), s.lock, s.key, 2*time.Second, query)
+	err := Run(t.Context(), s.lock, s.key, 0, query)
 	expect(t, err, tenure.ErrBusy)
 	s.expectFailure(s.spans("lock")[0], err, "busy")
 }

@@ -10,3 +10,10 @@ export function snippets(page) {
   assert.ok(found.length > 0, `${page} has no JavaScript`);
   return found;
 }
+
+/** Imports a snippet as a module, which can find packages only by their full URLs. */
+export function load(snippet) {
+  const resolve = (_, name) => `from ${JSON.stringify(import.meta.resolve(name))}`;
+  const source = snippet.replaceAll(/from "(.*)"/g, resolve);
+  return import(`data:text/javascript,${encodeURIComponent(source)}`);
+}
