@@ -112,6 +112,19 @@ func TestAFailedHourlyReportReturnsItsErrorAndIsNotRetried(t *testing.T) {
 	r.expectRun(reportHour, false)
 }
 
+func TestAnHourlyReportThatPanicsIsNotRetried(t *testing.T) {
+	r := newHourlyReport(t)
+	defer func() {
+		if got := recover(); got != "no data" {
+			t.Errorf("got the panic %v, want the report's", got)
+		}
+		r.expectTTL(reportKey, 115*time.Minute, 121*time.Minute)
+		r.expectRun(reportHour, false)
+	}()
+	err := r.call(reportHour, func(*tenure.Guard) error { panic("no data") })
+	t.Errorf("the call has returned %v, want a panic", err)
+}
+
 func TestAnHourlyReportThatNeverReleasesRunsAgainAfterTheTTL(t *testing.T) {
 	r := newHourlyReport(t)
 	err := r.call(reportHour, func(guard *tenure.Guard) error {
