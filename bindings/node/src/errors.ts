@@ -1,6 +1,6 @@
 /**
  * - `busy`: another holder had the lock for the whole wait.
- * - `unavailable`: too few servers answered, so the outcome is unknown.
+ * - `unavailable`: too few servers gave a usable answer, so the outcome is unknown.
  * - `lost`: the lease has ended, so the work may have overlapped that of another holder.
  * - `invalid`: the call cannot succeed with this key, option or address.
  * - `closed`: the client is closed.

@@ -103,7 +103,7 @@ class Batcher(Generic[K, T, R]):
 
         Raises:
             Busy: This call was not run. Another one with its ID may have been.
-            Unavailable: Too few servers answered. The order may have been stored.
+            Unavailable: Too few servers gave a usable answer. The order may have been stored.
             Lost: The lease has ended. The order may have been stored.
             BatchError: ``work`` has failed or has no result for this ID, and the order may have
                 been stored. Or ``lock_of`` has failed, and this call was not run.
