@@ -68,7 +68,7 @@ fn generated(record: &Record) -> Result<Vec<(String, String)>, Trouble> {
     let in_english = with_chart.map(|row| (row, Language::English));
     for (row, language) in in_english.chain([(CHART_OF_THE_MANUAL, Language::Chinese)]) {
         let Some(figures) = record.row(row) else { continue };
-        files.push((chart_path("docs/", row, language), chart(row, figures, language)));
+        files.push((chart_path(row, language), chart(row, figures, language)));
     }
     for (path, language) in DOCUMENTS {
         let text = fs::read_to_string(workspace_dir().join(path))?;
@@ -78,8 +78,8 @@ fn generated(record: &Record) -> Result<Vec<(String, String)>, Trouble> {
     Ok(files)
 }
 
-fn chart_path(directory: &str, row: BenchRow, language: Language) -> String {
-    format!("{directory}figures/{}{}.svg", row.name(), language.suffix())
+fn chart_path(row: BenchRow, language: Language) -> String {
+    format!("docs/figures/{}{}.svg", row.name(), language.suffix())
 }
 
 /// Replaces the text between the markers of each part.

@@ -46,8 +46,8 @@ fn wrong_stock(performance: &str, language: Language) -> Result<String, Trouble>
     let guarded = next_figure()?;
     let title = language.of(WRONG_STOCK);
     let ours = match language {
-        Language::English => format!("{guarded} ({lock_alone} with the lock alone)"),
-        Language::Chinese => format!("{guarded}（只用锁时为 {lock_alone}）"),
+        Language::English => format!("{guarded} ({lock_alone} if writes are unguarded)"),
+        Language::Chinese => format!("{guarded}（不保护写入时为 {lock_alone}）"),
     };
     let theirs = language.of(Bilingual("no guarded writes", "不保护写入"));
     Ok(format!("| {title} | {ours} | {theirs} | {theirs} |"))
@@ -147,7 +147,7 @@ mod tests {
     fn the_wrong_stock_is_that_of_the_page() {
         let page = "| one Valkey server | lock alone | 900 | 77 | 6 |\n| | guarded | 800 | 1 | 0 |";
         let line = wrong_stock(page, Language::English).unwrap();
-        assert!(line.contains("| 1 (77 with the lock alone) |"), "{line}");
+        assert!(line.contains("| 1 (77 if writes are unguarded) |"), "{line}");
         assert!(wrong_stock("no table", Language::English).is_err());
     }
 
