@@ -31,10 +31,13 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let address = std::env::args().nth(1).unwrap_or_else(|| "redis://127.0.0.1:6379".into());
     let port = std::env::args().nth(2).unwrap_or_else(|| "3000".into());
     let client = Client::connect(&address)?;
+    // The wait must end before the caller gives up.
+    let options = LockOptions::new().wait(Wait::Within(Duration::from_secs(2)));
+    let service = service(client.clone(), options);
     let listener = tokio::net::TcpListener::bind(format!("127.0.0.1:{port}")).await?;
     let stopped = stop_signal()?;
     println!("listening on http://{}", listener.local_addr()?);
-    axum::serve(listener, service(client.clone())).with_graceful_shutdown(stopped).await?;
+    axum::serve(listener, service).with_graceful_shutdown(stopped).await?;
     // Waits for the answers to all releases, so that the next instance need not wait for a TTL.
     Ok(client.close().await?)
 }
@@ -56,11 +59,12 @@ fn stop_signal() -> std::io::Result<impl Future<Output = ()>> {
 /// One client serves all requests: it has one connection and any number of locks.
 struct Shop {
     client: Client,
+    options: LockOptions,
     stock: Mutex<HashMap<String, u32>>,
 }
 
-fn service(client: Client) -> Router {
-    let shop = Shop { client, stock: Mutex::default() };
+fn service(client: Client, options: LockOptions) -> Router {
+    let shop = Shop { client, options, stock: Mutex::default() };
     Router::new().route("/stock/{sku}/sell", post(sell)).with_state(Arc::new(shop))
 }
 
@@ -68,9 +72,7 @@ type Answer = (StatusCode, String);
 
 /// If the caller hangs up, axum drops this future, and the lock is released.
 async fn sell(State(shop): State<Arc<Shop>>, Path(sku): Path<String>) -> Answer {
-    // The wait must end before the caller gives up.
-    let wait = Wait::Within(Duration::from_secs(2));
-    let lock = shop.client.lock(format!("stock:{sku}")).with_options(LockOptions::new().wait(wait));
+    let lock = shop.client.lock(format!("stock:{sku}")).with_options(shop.options.clone());
     match lock.run(async |lease| shop.take_one(&sku, lease.fencing_token()).await).await {
         Ok(answer) => answer,
         // Another request is selling this product: the caller may try again.
@@ -117,6 +119,11 @@ mod tests {
 
     use super::*;
 
+    /// The TTL is longer than any test, so that the host's speed decides nothing.
+    fn options(wait: Wait) -> LockOptions {
+        LockOptions::new().ttl(Duration::from_secs(600)).wait(wait)
+    }
+
     async fn post(service: &Router, path: &str) -> StatusCode {
         let request = Request::post(path).body(Body::empty()).unwrap();
         service.clone().oneshot(request).await.unwrap().status()
@@ -124,7 +131,7 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn no_piece_is_sold_twice() {
-        let service = service(Client::connect("memory://").unwrap());
+        let service = service(Client::connect("memory://").unwrap(), options(Wait::Forever));
         let mut buyers = Vec::new();
         for _ in 0..STOCK + 5 {
             let service = service.clone();
@@ -132,7 +139,10 @@ mod tests {
         }
         let mut sold = 0;
         for buyer in buyers {
-            sold += u32::from(buyer.await.unwrap() == StatusCode::OK);
+            match buyer.await.unwrap() {
+                StatusCode::OK => sold += 1,
+                status => assert_eq!(status, StatusCode::GONE),
+            }
         }
         assert_eq!(sold, STOCK);
     }
@@ -140,8 +150,9 @@ mod tests {
     #[tokio::test]
     async fn a_product_that_somebody_else_sells_is_a_conflict() {
         let client = Client::connect("memory://").unwrap();
-        let service = service(client.clone());
-        let _guard = client.lock("stock:a").acquire().await.unwrap();
+        let one_try = options(Wait::Within(Duration::ZERO));
+        let service = service(client.clone(), one_try.clone());
+        let _guard = client.lock("stock:a").with_options(one_try).acquire().await.unwrap();
         assert_eq!(post(&service, "/stock/a/sell").await, StatusCode::CONFLICT);
         assert_eq!(post(&service, "/stock/b/sell").await, StatusCode::OK);
     }

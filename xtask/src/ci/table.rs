@@ -45,6 +45,7 @@ pub(super) const SUITES: &[Suite] = &[
     Suite { name: "build:go", tier: Build, needs: &[], reads: &[GO], load: Busy, run: go::build },
     Suite { name: "build:optimized", tier: Build, needs: SERVERS, reads: &[LIBRARY, TESTKIT, SYSTEM], load: Builds, run: built::build_optimized },
     Suite { name: "build:stacks", tier: Build, needs: &["build:servers", "build:go"], reads: &[STACKS], load: Busy, run: stacks::build },
+    Suite { name: "build:examples", tier: Build, needs: &[], reads: &[LIBRARY, TESTKIT, EXAMPLES, DRIVERS, FROZEN], load: Busy, run: deep::build_examples },
 
     // Tests in real time.
     Suite { name: "python:test", tier: Ordinary, needs: FOR_PYTHON, reads: &[PYTHON_TESTS, MANUAL], load: Waits, run: python::test },
@@ -76,7 +77,7 @@ pub(super) const SUITES: &[Suite] = &[
     Suite { name: "full:go", tier: Gate, needs: &["build:system", "build:go"], reads: &[GO_TESTS, CASES], load: Waits, run: go::test_with_recent_go_redis },
     Suite { name: "go:crowds", tier: Gate, needs: &["build:go"], reads: &[CASES], load: Waits, run: go::test_crowds },
     Suite { name: "rust:real", tier: Gate, needs: OPTIMIZED, reads: &[WORLD], load: Waits, run: |it| built::run(Part::Real, it) },
-    Suite { name: "full:examples", tier: Gate, needs: &["build:databases", "build:system"], reads: &[EXAMPLES, DRIVERS, FROZEN], load: Busy, run: deep::examples },
+    Suite { name: "full:examples", tier: Gate, needs: &["build:databases", "build:system", "build:examples"], reads: &[], load: Waits, run: deep::examples },
     Suite { name: "full:stacks", tier: Gate, needs: &["build:system", "build:stacks"], reads: &[MANUAL, NODE, BRIDGE], load: Builds, run: stacks::with_slow_builds },
     Suite { name: "rust:models", tier: Gate, needs: OPTIMIZED, reads: &[MODELS], load: Busy, run: |it| built::run(Part::Models, it) },
     Suite { name: "rust:world", tier: Gate, needs: OPTIMIZED, reads: &[WORLD, MANUAL], load: Busy, run: |it| built::run(Part::World, it) },
