@@ -3,7 +3,10 @@ package user
 
 import (
 	"context"
+	"os"
+	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"example.com/tenure"
@@ -34,6 +37,23 @@ func transfer(
 	work func(context.Context, *tenure.SetGuard) error,
 ) error {
 	return client.LockAll([]string{from, to}, tenure.Options{}).Run(ctx, work)
+}
+
+// isPrinted checks that a page and its translation print a function of a file, apart from its comments.
+func isPrinted(t *testing.T, file, function, page string) {
+	t.Helper()
+	comments := regexp.MustCompile(`(?m)^\t*//.*\n`)
+	codeOf := func(path string) string {
+		text, err := os.ReadFile(path)
+		expect(t, err, nil)
+		return comments.ReplaceAllString(string(text), "")
+	}
+	tested := regexp.MustCompile(`(?ms)^func ` + function + `\(.*?^}$`).FindString(codeOf(file))
+	for _, directory := range []string{"../../docs/", "../../docs/zh-CN/"} {
+		if !strings.Contains(codeOf(directory+page), "```go\n"+tested+"\n```") {
+			t.Errorf("%s%s does not print the tested %s", directory, page, function)
+		}
+	}
 }
 
 // openAtServer returns a new client of the tests' real server.

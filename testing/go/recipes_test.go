@@ -98,27 +98,22 @@ func serveUntilSignal(client *tenure.Client, server *http.Server, listener net.L
 	return errors.Join(err, server.Shutdown(context.Background()))
 }
 
-// isPrinted checks that a page and its translation print a function of a file, apart from its comments.
-func isPrinted(t *testing.T, file, function, page string) {
-	t.Helper()
-	comments := regexp.MustCompile(`(?m)^\t*//.*\n`)
-	codeOf := func(path string) string {
-		text, err := os.ReadFile(path)
+func TestTheManualPrintsTheseRecipes(t *testing.T) {
+	own, err := os.ReadFile("recipes_test.go")
+	expect(t, err, nil)
+	for page, count := range map[string]int{"go.md": 2, "go-reference.md": 1, "zh-CN/go.md": 2, "zh-CN/go-reference.md": 1} {
+		text, err := os.ReadFile("../../docs/" + page)
 		expect(t, err, nil)
-		return comments.ReplaceAllString(string(text), "")
-	}
-	tested := regexp.MustCompile(`(?ms)^func ` + function + `\(.*?^}$`).FindString(codeOf(file))
-	for _, directory := range []string{"../../docs/", "../../docs/zh-CN/"} {
-		if !strings.Contains(codeOf(directory+page), "```go\n"+tested+"\n```") {
-			t.Errorf("%s%s does not print the tested %s", directory, page, function)
+		recipes := regexp.MustCompile(`(?ms)^func (deductIn|serveUntil).*?^}$`).FindAllString(string(text), -1)
+		if len(recipes) != count {
+			t.Errorf("%s has %d recipes, want %d", page, len(recipes), count)
+		}
+		for _, recipe := range recipes {
+			if !strings.Contains(string(own), recipe) {
+				t.Errorf("%s has another recipe", page)
+			}
 		}
 	}
-}
-
-func TestTheManualPrintsTheseRecipes(t *testing.T) {
-	isPrinted(t, "recipes_test.go", "deductInRedis", "go.md")
-	isPrinted(t, "recipes_test.go", "deductInSQL", "go-reference.md")
-	isPrinted(t, "recipes_test.go", "serveUntilSignal", "go.md")
 }
 
 // sellTwoPieces repeats each of three orders.
