@@ -26,8 +26,8 @@ const WAIT_OPTIONS = ["wait", "signal"];
 
 /**
  * The base class of `Lock` and `LockSet`. It holds nothing itself, so any number of callers may
- * share it. Any of its methods may also reject with `unavailable` if too few servers answer,
- * `invalid` for a bad key or option, and `closed` after `Client.close`.
+ * share it. Any of its methods may also reject with `unavailable` if too few servers give a usable
+ * answer, `invalid` for a bad key or option, and `closed` after `Client.close`.
  */
 export abstract class BaseLock<G extends BaseGuard> {
   readonly #callers: Callers;
