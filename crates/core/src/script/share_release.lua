@@ -21,10 +21,10 @@ local function release_share(caller)
   local value = read(LOCK)
   local is_writer = value == terms(caller.token) -- its downgrade has not arrived
   local is_holder = is_writer or value == SHARED and live_score(caller.token)
-  local tombstone_error
+  local tombstone_error, entry_error
   if is_writer or value == SHARED then
     tombstone_error = caller.leaves_tombstone and leave_tombstone(caller.token, is_holder)
-    leave_queue(caller, is_holder)
+    entry_error = leave_queue(caller, is_holder)
   end
 
   -- The usual case: other shares remain, so the group keeps the lock.
@@ -44,7 +44,7 @@ local function release_share(caller)
     if is_holder then return {caller.request, 'released', caller.token, release_last_share(caller)} end
     local served = admit_next(caller)
     cover()
-    local reply = release_as_other(caller, value, nil, tombstone_error)
+    local reply = release_as_other(caller, value, nil, tombstone_error or entry_error)
     if reply.err then return reply end
     return {caller.request, reply[2] == 'already' and 'already' or 'free', served}
   end

@@ -50,17 +50,18 @@ local function release_as_holder(caller)
 end
 
 -- Handles the release of a token that does not hold the lock: it has waited, has lost the lock, or
--- was released before.
-local function release_as_other(caller, value, other_type, tombstone_error)
+-- was released before. `queue_error` is the server's refusal to add the token's tombstone or to
+-- remove its entries.
+local function release_as_other(caller, value, other_type, queue_error)
   -- Check whether an earlier release of this token freed the lock. The check is a write that
   -- changes nothing, so that a replica refuses it.
   local mark = redis.pcall('ZADD', KEYS[QUEUE], 'XX', 'INCR', 0, released_mark(caller.token))
   local refusal = refusal_of(mark)
   if refusal then return refusal end
-  -- Return the error if the tombstone could not be written, so that the caller repeats the release.
-  -- If the queue's key has another type, no tombstone is needed, since nothing is granted then.
-  if tombstone_error and string.sub(tombstone_error.err, 1, 9) ~= 'WRONGTYPE' then
-    return tombstone_error
+  -- Return that error, so that the caller repeats the release. Otherwise the token could still get
+  -- the lock. If the queue's key has another type, no repeat is needed, since nothing is granted.
+  if queue_error and string.sub(queue_error.err, 1, 9) ~= 'WRONGTYPE' then
+    return queue_error
   end
   local is_repeated = type(mark) == 'string' or caller.cooling and value == caller.cooling
   if not value and not other_type then
@@ -87,9 +88,9 @@ local function release(caller)
   local is_holder = value == caller.token
   local tombstone_error = caller.leaves_tombstone and leave_tombstone(caller.token, is_holder)
   local was_first = not is_holder and is_first(caller.entries)
-  leave_queue(caller, is_holder)
+  local entry_error = leave_queue(caller, is_holder)
   if is_holder then return release_as_holder(caller) end
-  local reply = release_as_other(caller, value, other_type, tombstone_error)
+  local reply = release_as_other(caller, value, other_type, tombstone_error or entry_error)
   if was_first and not reply.err and (value or reply[3] == 'others') then remind_next_waiter(value) end
   return reply
 end

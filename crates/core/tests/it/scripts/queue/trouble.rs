@@ -222,6 +222,42 @@ fn a_release_fails_where_its_tombstone_is_refused() {
     }
 }
 
+/// Otherwise the entry would stay, and the lock would go to a call that has ended.
+#[test]
+fn a_waiter_cannot_leave_while_all_writes_are_refused() {
+    let permit = |token: &Token| wire::share_token(token, Share::new(1, 1).unwrap());
+    for kind in ServerKind::ALL {
+        let mut node = Node::start(kind);
+        for (holder, waiter) in [(theirs(), ours()), (permit(&theirs()), permit(&ours()))] {
+            let mut take = acquire(60_000);
+            let mut leave = release();
+            let (Op::Acquire { token: taker, .. }, Op::Release { token, entries, .. }) =
+                (&mut take, &mut leave)
+            else {
+                unreachable!("these are their variants")
+            };
+            *taker = holder;
+            *token = waiter.clone();
+            *entries = vec![entry(live(1))];
+            node.reset();
+            node.ask(&take).unwrap();
+            let (_, member) = waits(5, &waiter, live(1));
+            node.cmd(&[b"ZADD".to_vec(), wire::queue_key(&lock()), b"5".to_vec(), member]);
+
+            assert!(node.cmd(&["CONFIG", "SET", "min-replicas-to-write", "1"]).is_ok());
+            let cut_off = node.ask(&leave).unwrap_err();
+            assert!(node.cmd(&["CONFIG", "SET", "min-replicas-to-write", "0"]).is_ok());
+            assert!(cut_off.starts_with("NOREPLICAS"), "{kind}: {cut_off}");
+
+            // A repetition would not help here, so the caller still learns who holds the lock.
+            assert!(node.cmd(&["ACL", "SETUSER", "default", "-zrem"]).is_ok());
+            let forbidden = node.ask(&leave);
+            assert!(node.cmd(&["ACL", "SETUSER", "default", "+@all"]).is_ok());
+            assert!(matches!(forbidden, Ok(Reply::Released(_))), "{kind}: {forbidden:?}");
+        }
+    }
+}
+
 #[test]
 fn a_value_that_is_no_queue_stops_joins_and_no_releases() {
     let fencing_token = || fence(7, DAY + 1_000);
