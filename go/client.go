@@ -53,10 +53,9 @@ type Client struct {
 
 	// No other mutex is locked under mu.
 	mu sync.Mutex
-	// guards has each guard that nobody has released, and whose key may still exist.
-	guards map[*Guard]struct{}
-	// heldKeys counts each key's leases that have not ended, so that an error can name this client as the holder.
-	heldKeys map[string]int
+	// guards has each guard that nobody has released, and whose key may still exist, by the lock token that the servers
+	// store. A token has several guards only if it was resumed while it still had one.
+	guards map[string][]*Guard
 }
 
 // servers grant, renew and release the leases of a client: one primary, or a quorum.
@@ -97,8 +96,7 @@ func (c *Client) startAtPrimary(given redis.UniversalOptions) {
 
 func (c *Client) start(links servers) {
 	c.servers = links
-	c.guards = map[*Guard]struct{}{}
-	c.heldKeys = map[string]int{}
+	c.guards = map[string][]*Guard{}
 	c.tasks = &task.Group{}
 	self := weak.Make(c)
 	c.closing, c.beginClose = context.WithCancel(context.Background())
@@ -167,31 +165,26 @@ func (c *Client) sleep(span time.Duration) bool {
 func (c *Client) remember(guard *Guard) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.guards[guard] = struct{}{}
-	c.heldKeys[guard.lock.key]++
+	c.guards[guard.storedToken] = append(c.guards[guard.storedToken], guard)
 }
 
-// noteLeaseEnd records that a lease at this key has ended. The key may still exist.
-func (c *Client) noteLeaseEnd(key string) {
+// holds reports whether the value at a lock's key is the lock token of one of this client's valid leases. It is false
+// for shares, whose key names no holder.
+func (c *Client) holds(value string) bool {
 	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.heldKeys[key]--
-	if c.heldKeys[key] == 0 {
-		delete(c.heldKeys, key)
-	}
-}
-
-// holds reports whether this client has a lease at the key.
-func (c *Client) holds(key string) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.heldKeys[key] > 0
+	guards := slices.Clone(c.guards[value])
+	c.mu.Unlock()
+	return slices.ContainsFunc(guards, func(guard *Guard) bool { return guard.Err() == nil })
 }
 
 func (c *Client) forget(guard *Guard) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	delete(c.guards, guard)
+	token := guard.storedToken
+	c.guards[token] = slices.DeleteFunc(c.guards[token], func(other *Guard) bool { return other == guard })
+	if len(c.guards[token]) == 0 {
+		delete(c.guards, token)
+	}
 }
 
 // isInUse reports whether the client has a guard or a waiter. The receiver is nil if the client was garbage collected.
@@ -208,7 +201,7 @@ func (c *Client) isInUse() bool {
 func (c *Client) unreleased() []*Guard {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return slices.Collect(maps.Keys(c.guards))
+	return slices.Concat(slices.Collect(maps.Values(c.guards))...)
 }
 
 // closeWhenDropped runs in the background, and disconnects a client once that is garbage collected. Guards, waits and releases all

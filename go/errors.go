@@ -98,9 +98,14 @@ func (i *interruption) Unwrap() []error { return []error{i.last, i.end} }
 
 // busy returns the error for a lock whose key has this value.
 func (l *Lock) busy(value string) error {
-	if l.client.holds(l.key) {
+	if l.client.holds(value) {
 		return l.busyByThisClient(value)
 	}
+	return l.busyByAnother(value)
+}
+
+// busyByAnother returns the error for a lock that another client holds, or any number of shares.
+func (l *Lock) busyByAnother(value string) error {
 	return l.failure("acquiring", ErrBusy, errors.New(wire.HolderOf(value)))
 }
 

@@ -1,6 +1,7 @@
 package tenure
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,8 @@ type Guard struct {
 	release      *release
 	fencingToken int64
 	slots        []int
+	// storedToken is the lock token that the servers have for this lease.
+	storedToken string
 	// acquired is when the lease began, by the clock of the lock's meter.
 	acquired time.Duration
 	// values is a context with the values of the acquisition's context. It never ends.
@@ -64,6 +67,7 @@ func newGuard(ctx context.Context, granted *grant, began time.Duration) *Guard {
 		release:      release,
 		fencingToken: granted.fencingToken,
 		slots:        granted.slots,
+		storedToken:  cmp.Or(granted.roundToken, release.token),
 		acquired:     lock.meter.now(),
 		values:       context.WithoutCancel(ctx),
 		released:     make(chan struct{}),
@@ -274,7 +278,6 @@ func (g *Guard) finish(why error) {
 		return
 	}
 	g.loss = g.lock.failure("holding", ErrLost, why)
-	g.lock.client.noteLeaseEnd(g.lock.key)
 	for _, cancel := range g.cancels {
 		cancel(g.loss)
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/tenure/internal/overload"
 	"example.com/tenure/internal/task"
 	"example.com/tenure/internal/wire"
 )
@@ -224,11 +225,20 @@ func TestALockInsideItselfNamesThisClient(t *testing.T) {
 	}
 	onOneServer(t, func(w *world) {
 		u := w.user()
-		for _, outer := range []*Lock{u.lock, u.lock.Reader()} {
-			guard := w.hold(outer)
-			namesThisClient(w, u.lock)
-			w.ok(guard.Release(w.Context()))
-		}
+		first := w.hold(u.lock)
+		namesThisClient(w, u.lock)
+		namesThisClient(w, u.lock.Reader())
+
+		waiter := w.wait(w.Context(), u.lock)
+		w.ok(first.Release(w.Context()))
+		handedOver := w.granted(waiter, 0)
+		namesThisClient(w, u.lock)
+
+		token, err := handedOver.Detach(w.Context())
+		w.ok(err)
+		_, err = u.lock.Resume(w.Context(), token)
+		w.ok(err)
+		namesThisClient(w, u.lock)
 	})
 	onQuorum(t, 3, func(w *quorumWorld) {
 		u := w.user()
@@ -248,6 +258,82 @@ func TestAClientWhoseLeaseHasEndedIsNotNamedAsTheHolder(t *testing.T) {
 		w.hold(w.user().lock)
 		_, err := u.lock.TryAcquire(w.Context())
 		w.mentions(err, "another client holds the lock")
-		w.check(len(u.heldKeys) == 0, "the client still counts %v", u.heldKeys)
+	})
+	// The key outlasts the lease, and still has this client's lock token.
+	onOneServer(t, func(w *world) {
+		lock := w.userWith(w.options, Options{TTL: ttl, MaxHold: time.Second}).lock
+		<-w.hold(lock).Context().Done()
+		w.namesAnotherClient(lock)
+	})
+}
+
+func (w *world) namesAnotherClient(lock *Lock) {
+	w.Helper()
+	_, tried := lock.TryAcquire(w.Context())
+	w.mentions(tried, "another client holds the lock")
+	_, waited := lock.Acquire(w.deadline(time.Second))
+	w.mentions(waited, "another client holds the lock")
+}
+
+func TestAClientThatHasYetToNoticeItsLossNamesTheRival(t *testing.T) {
+	everywhere(t, func(w *world) {
+		u := w.user()
+		guard := w.hold(u.lock)
+		w.ok(w.admin.Del(w.Context(), w.key).Err())
+		w.hold(w.user().lock)
+		w.namesAnotherClient(u.lock)
+		w.ok(guard.Err())
+	})
+	onQuorum(t, 3, func(w *quorumWorld) {
+		u := w.user()
+		guard := w.hold(u.lock)
+		w.expire(0, 1, 2)
+		w.hold(w.user().lock)
+		w.namesAnotherClient(u.lock)
+		w.ok(guard.Err())
+	})
+}
+
+func TestAClientWithOneOfSeveralSharesIsNotNamedAsTheHolder(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		u := w.user()
+		w.hold(u.lock.Reader())
+		w.hold(w.user().lock.Reader())
+		w.namesAnotherClient(u.lock)
+	})
+	// Callers that have sent nothing get the error that their local queue has noted at its last grant.
+	onOneServer(t, func(w *world) {
+		rival := w.user().lock.Permits(1, 2)
+		w.hold(rival)
+		leaving := w.hold(rival)
+		ctx, cancel := context.WithCancel(w.Context())
+		waiters := w.waitAll(ctx, w.user().lock.Permits(1, 2), 3*overload.Crowd)
+		w.ok(leaving.Release(w.Context()))
+		w.granted(waiters[0], 0)
+		awaitIdle()
+		cancel()
+		for _, waiter := range waiters[1:] {
+			w.mentions((<-waiter).err, "another client holds the lock: readers or permit holders")
+		}
+	})
+}
+
+func TestCloseEndsEachGuardOfALockTokenThatWasResumedTwice(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		u := w.user()
+		token, err := w.hold(u.lock).Detach(w.Context())
+		w.ok(err)
+		var guards []*Guard
+		for range 3 {
+			guard, err := u.lock.Resume(w.Context(), token)
+			w.ok(err)
+			guards = append(guards, guard)
+		}
+		_, err = guards[1].Detach(w.Context())
+		w.ok(err)
+		w.ok(u.Close())
+		w.mentions(guards[0].Err(), "the client was closed")
+		w.mentions(guards[2].Err(), "the client was closed")
+		w.check(!u.isInUse(), "the client still has a guard")
 	})
 }

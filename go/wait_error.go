@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/tenure/internal/overload"
+	"example.com/tenure/internal/wire"
 )
 
 // observation is why the last attempt of a local queue got no lock.
@@ -101,8 +102,10 @@ func (q *localQueue) observe(err error) {
 func (q *localQueue) observeGrant(holder *caller) {
 	switch {
 	case q.callers() == 0 && q.latest.news == nil:
-	case !q.lock.isShare() || errors.Is(holder.last, ErrBusy):
+	case !q.lock.isShare():
 		q.observe(q.lock.busyByThisClient(holder.token))
+	case errors.Is(holder.last, ErrBusy):
+		q.observe(q.lock.busyByAnother(wire.SharedValue))
 	case time.Since(q.latest.at) >= recent:
 		// This share was granted without waiting, so the lock is not known to be busy. If other callers time out,
 		// report that this client could not serve them in time.

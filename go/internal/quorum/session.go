@@ -61,7 +61,7 @@ func (s *session) acquire(ctx context.Context, request wire.Acquire, limit time.
 		if r.attempt.Outcome == vote.Ours {
 			s.answers.Add(1)
 			s.claim.hold(r.attempt.FencingToken)
-			grant := wire.Answer{Kind: wire.Granted, FencingToken: r.attempt.FencingToken}
+			grant := wire.Answer{Kind: wire.Granted, FencingToken: r.attempt.FencingToken, Holder: s.claim.terms.Token}
 			return transport.Result{Answer: grant, Delay: r.sent - began}, nil
 		}
 		s.claim.undo()
