@@ -135,6 +135,42 @@ func TestTheSuccessorWatchSkipsAStoppedClient(t *testing.T) {
 	})
 }
 
+func TestASuccessorWatchOutlastsAnAnswerThatDeadWaitersRemain(t *testing.T) {
+	for name, delay := range map[string]time.Duration{"early": provisionalTTL / 2, "due": provisionalTTL + afterExpiry} {
+		t.Run(name, func(t *testing.T) {
+			onOneServer(t, func(w *world) {
+				guard := w.hold(w.user().lock)
+				stopped, u := w.confirmingUser(), w.user()
+				w.waitAll(w.Context(), stopped.lock, 2)
+				successor := w.wait(w.Context(), u.lock)
+				stopped.set(silence)
+				w.ok(guard.Release(w.Context()))
+				w.ok(w.admin.PExpire(w.Context(), w.key, ttl).Err())
+				due := time.Now().Add(provisionalTTL + afterExpiry)
+				moreAt := time.Now().Add(delay)
+
+				var wasAnswered atomic.Bool
+				w.pretend(func(_ string, c command) any {
+					if !c.calls(wire.AcquireScript) || time.Now().Before(moreAt) || wasAnswered.Swap(true) {
+						return nil
+					}
+					keyCount, _ := strconv.Atoi(c[2])
+					return []any{c[3+keyCount], "more"}
+				})
+				time.Sleep(provisionalTTL / 2)
+				u.waiters.wakeAll()
+				awaitIdle()
+
+				// The provisional grant ends, which would take a second of the server's time.
+				time.Sleep(time.Until(due) - time.Millisecond)
+				w.ok(w.admin.Del(w.Context(), w.key).Err())
+				w.granted(successor, time.Millisecond)
+				w.check(wasAnswered.Load(), "no attempt was told of dead waiters")
+			})
+		})
+	}
+}
+
 func TestAnotherWaiterStandsInForASuccessorWatchThatLeaves(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		guard := w.hold(w.user().lock)
