@@ -44,6 +44,8 @@ type Client struct {
 	flow    *flow.Control
 	pending *flow.PendingReleases
 
+	noTTLWarnings noTTLWarnings
+
 	acquisitions task.Group
 	// releases tracks the releases and undos that the server has not answered yet.
 	releases task.Group

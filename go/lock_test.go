@@ -207,7 +207,7 @@ func TestAKeyWithoutATTLIsNamedInTheErrorAndOnceInTheLog(t *testing.T) {
 		w.ok(w.admin.PExpire(w.Context(), w.key, ttl).Err())
 		_, err = u.lock.TryAcquire(w.Context())
 		w.check(!strings.Contains(err.Error(), "TTL"), "the error is %q", err)
-		w.check(strings.Count(w.logged(), "without a TTL") == 2, "the log is %q", w.logged())
+		w.check(strings.Count(w.logged(), "without a TTL") == 1, "the log is %q", w.logged())
 	})
 }
 
