@@ -41,7 +41,7 @@ type Order[V any] struct {
 }
 
 // BatchError says that the work of a [Batcher] has failed, has panicked, or has returned no result for this order.
-// The order may have been stored.
+// The order may have been stored. It also reports a panic of the batcher's Lock function, after which no work has run.
 //
 // It matches no other error, since an [ErrBusy] or sql.ErrNoRows of the work may be about another order.
 type BatchError struct {
@@ -50,8 +50,16 @@ type BatchError struct {
 }
 
 func (e *BatchError) Error() string {
+	if _, isOfLock := e.Cause.(lockFunctionError); isOfLock {
+		return fmt.Sprintf("tenure: the batch has failed, and the work has not seen this call: %v", e.Cause)
+	}
 	return fmt.Sprintf("tenure: the batch has failed, and the order may have been stored; repeat it with the same ID: %v", e.Cause)
 }
+
+// lockFunctionError is the cause of a [BatchError] if the batcher's Lock function has not returned.
+type lockFunctionError struct{ cause error }
+
+func (e lockFunctionError) Error() string { return "the batcher's Lock has failed: " + e.cause.Error() }
 
 // orderBatch is the orders that share one acquisition of the lock. The mutex of its Batcher protects it.
 type orderBatch[V, R any] struct {
@@ -296,9 +304,13 @@ func (b *Batcher[K, V, R]) run(ctx context.Context, key K, batch *orderBatch[V, 
 	var results map[string]R
 	var ofLock error
 	ofWork := errGoexit
+	lockHasReturned := false
 	defer func() {
 		if cause := recover(); cause != nil {
 			ofWork = fmt.Errorf("panic: %v\n%s", cause, debug.Stack())
+		}
+		if !lockHasReturned {
+			ofWork = lockFunctionError{cause: ofWork}
 		}
 		b.mu.Lock()
 		defer b.mu.Unlock()
@@ -307,6 +319,7 @@ func (b *Batcher[K, V, R]) run(ctx context.Context, key K, batch *orderBatch[V, 
 		}
 	}()
 	lock := b.Lock(key)
+	lockHasReturned = true
 	if lock == nil {
 		ofLock = fmt.Errorf("tenure: submitting an order: %w: the batcher's Lock has returned nil", ErrInvalid)
 		ofWork = nil
@@ -355,7 +368,7 @@ var (
 	// moves the order to a later batch, and returns this error only if none takes the order in time.
 	errRepeatedID = fmt.Errorf("tenure: submitting an order: %w: a batch has taken another call with this ID: %w",
 		ErrBusy, context.DeadlineExceeded)
-	errGoexit = errors.New("the work has called runtime.Goexit")
+	errGoexit = errors.New("runtime.Goexit was called")
 )
 
 // defaultMaxOrders is the default of Batcher.MaxSize, which is the same in all clients.

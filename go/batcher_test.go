@@ -302,7 +302,9 @@ func TestBatcherAnswersEveryCallerOfBrokenWork(t *testing.T) {
 				return nil
 			}
 			for _, answer := range w.submitTogether("a", "b") {
-				w.mentions(w.batchError(answer), text)
+				err := w.batchError(answer)
+				w.mentions(err, text)
+				w.mentions(err, "may have been stored")
 			}
 			w.isFree()
 		}
@@ -314,9 +316,23 @@ func TestBatcherAnswersEveryCallerOfBrokenWork(t *testing.T) {
 		answers := w.submitTogether("a", "b")
 		w.mentions(w.batchError(answers[0]), `no result for the ID "a"`)
 		w.gets(answers[1], 7)
+	})
+}
 
-		w.batcher.Lock = func(string) *Lock { panic("a bug") }
-		w.mentions(w.batchError(w.submit(w.deadline(time.Minute), "a", 1)), "panic: a bug")
+func TestABrokenLockFunctionOfABatcherStoresNoOrder(t *testing.T) {
+	withBatcher(t, func(w *batchWorld) {
+		for text, crash := range map[string]func(){"panic: a bug": func() { panic("a bug") }, "Goexit": runtime.Goexit} {
+			w.batcher.Lock = func(string) *Lock {
+				crash()
+				return nil
+			}
+			err := w.batchError(w.submit(w.deadline(time.Minute), "a", 1))
+			w.mentions(err, "the work has not seen this call")
+			w.mentions(err.Cause, "the batcher's Lock")
+			w.mentions(err.Cause, text)
+			w.check(!strings.Contains(err.Error(), "may have been stored"), "the error is %q", err)
+		}
+		w.hasRun("[]")
 	})
 }
 
