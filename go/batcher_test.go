@@ -507,6 +507,9 @@ func TestBatcherFillsVacantSeatsAndCancelsTheBatchesThatItEmpties(t *testing.T) 
 func TestBatcherFillsNoSeatWithAnIDThatItHas(t *testing.T) {
 	withBatcher(t, func(w *batchWorld) {
 		w.batcher.MaxSize = 3
+		// The second "a" joins the next batch from its caller's goroutine. Work that takes virtual time ends only after
+		// that, so the next batch cannot get the lock first.
+		w.during = workFor[*Guard](time.Millisecond)
 		for i, answer := range w.submitTogether("a", "a", "b", "b", "c", "d") {
 			w.gets(answer, i)
 		}
