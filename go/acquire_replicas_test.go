@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/tenure/internal/task"
 	"example.com/tenure/internal/wire"
 )
 
@@ -177,5 +178,55 @@ func TestAGrantedJoinIsNotResentAfterItsCallerHasLeft(t *testing.T) {
 		time.Sleep(time.Second)
 		w.check(u.count(wire.AcquireScript) == attempts+1, "the join was sent again")
 		w.isFree()
+	})
+}
+
+// tryInABatch tries many free locks at once, through a client with one replica, whose WAIT gets this reply.
+func (w *world) tryInABatch(reply any) []outcome {
+	// A connection batches attempts only after its first one, so the client gets only one connection.
+	server := w.options
+	server.PoolSize = 1
+	u := w.userWith(server, Options{TTL: ttl})
+	u.apply(WithReplicas(1))
+	w.pretend(answering("wait", "1"))
+	w.ok(w.hold(u.lock).Release(w.Context()))
+
+	w.pretend(answering("wait", reply))
+	u.setLatency(time.Millisecond)
+	results := make([]outcome, 10)
+	var tries task.Group
+	for i := range results {
+		lock := u.Lock(fmt.Sprint(w.key, ":", i), Options{TTL: ttl})
+		tries.Start(func() { results[i].guard, results[i].err = lock.TryAcquire(w.Context()) })
+		awaitIdle()
+	}
+	tries.ShutAndWait()
+	w.check(u.count(wire.AcquireBatchScript) > 0, "there was no batch")
+	return results
+}
+
+func TestAGrantInABatchCountsOnlyWithItsReplicas(t *testing.T) {
+	for _, reply := range []any{"0", wire.Refusal("ERR try later")} {
+		onOneServer(t, func(w *world) {
+			for _, result := range w.tryInABatch(reply) {
+				w.fails(result.err, ErrUnavailable)
+			}
+		})
+	}
+}
+
+func TestARenewalInABatchCountsOnlyWithItsReplicas(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		results := w.tryInABatch("1")
+		time.Sleep(ttl)
+		for _, result := range results {
+			w.ok(result.err)
+			w.ok(result.guard.Err())
+		}
+		w.pretend(answering("wait", "0"))
+		time.Sleep(ttl)
+		for _, result := range results {
+			w.fails(result.guard.Err(), ErrLost)
+		}
 	})
 }
