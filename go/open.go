@@ -22,6 +22,7 @@ import (
 // Sentinel, or IsClusterMode for a cluster.
 //
 // It returns [ErrInvalid] for several addresses without either. For a quorum, call [OpenURL] or [OpenQuorum].
+// It also refuses a DB other than 0 for a cluster. With Valkey 9, set DB in the NewClient of a model for [OpenLike].
 //
 // # Options
 //
@@ -97,7 +98,8 @@ func (c *Client) checkSettings(options redis.UniversalOptions) error {
 	case c.replicas < 0:
 		return errors.New("the number of replicas is negative")
 	case c.isCluster && options.DB != 0:
-		return errors.New("a cluster has only database 0")
+		return errors.New("DB must be 0 with IsClusterMode, since go-redis ignores it there; for another database of " +
+			"Valkey 9, call OpenLike with a cluster client whose NewClient sets DB")
 	case len(options.Addrs) > 1 && !c.isCluster && options.MasterName == "":
 		return errors.New("set IsClusterMode if Addrs are nodes of a cluster, or MasterName if they are sentinels; " +
 			"for a quorum (Redlock) of independent servers, call OpenURL or OpenQuorum")
@@ -240,6 +242,8 @@ func openVoters(endpoints []endpoint, more []ClientOption) (c *Client, err error
 // or at unix:///PATH. Only the host is required. The parameters replicas=N and batch=no stand for
 // [WithReplicas] and [WithoutBatches]. Those of [redis.ParseURL] count as options do in [OpenLike].
 //
+// valkey:// and valkeys:// stand for redis:// and rediss://. White space and a pair of quotes around a URL are ignored.
+//
 // Several URLs with commas between them are a quorum, as in [OpenQuorum]. Each has its own login and parameters.
 // With durable=yes, a server that keeps its keys over a restart votes again at once.
 //
@@ -266,19 +270,35 @@ func OpenURL(address string, more ...ClientOption) (*Client, error) {
 // splitURLs splits a list of URLs at commas or white space. It splits only before a scheme, since a password may have a
 // comma.
 func splitURLs(text string) (urls []string) {
+	text = unwrapped(text)
 	start := 0
 	for _, match := range gapBeforeScheme.FindAllStringSubmatchIndex(text, -1) {
-		urls = append(urls, text[start:match[0]])
+		urls = append(urls, unwrapped(text[start:match[0]]))
 		start = match[2]
 	}
 	if start == 0 {
 		return []string{text}
 	}
-	urls = append(urls, strings.TrimRight(text[start:], ", \t\r\n"))
+	urls = append(urls, unwrapped(strings.TrimRight(text[start:], ","+whiteSpace)))
 	return slices.DeleteFunc(urls, func(text string) bool { return text == "" })
 }
 
-var gapBeforeScheme = regexp.MustCompile(`[,\s]+([A-Za-z0-9+.-]+://)`)
+var gapBeforeScheme = regexp.MustCompile(`[,\s]+(["']?[A-Za-z0-9+.-]+://)`)
+
+const whiteSpace = " \t\r\n"
+
+// unwrapped returns a URL or a list of URLs without the white space and the pair of quotes that a secret or a file of
+// settings may leave around it.
+func unwrapped(text string) string {
+	text = strings.Trim(text, whiteSpace)
+	for _, quote := range []string{`"`, `'`} {
+		// With further quotes between them, the outer two are no pair: each URL of a list has its own.
+		if strings.Count(text, quote) == 2 && strings.HasPrefix(text, quote) && strings.HasSuffix(text, quote) {
+			return strings.Trim(text, whiteSpace+quote)
+		}
+	}
+	return text
+}
 
 func parseURL(address string) (endpoint, error) {
 	malformed := fmt.Errorf("tenure: %w: the URL must be redis://USER:PASSWORD@HOST:PORT/DATABASE, rediss:// or "+
@@ -287,6 +307,12 @@ func parseURL(address string) (endpoint, error) {
 	parsed, err := url.Parse(address)
 	if err != nil || strings.Contains(parsed.Host, ",") || parsed.Fragment != "" {
 		return endpoint{}, malformed
+	}
+	switch parsed.Scheme {
+	case "valkey":
+		parsed.Scheme = "redis"
+	case "valkeys":
+		parsed.Scheme = "rediss"
 	}
 	// Require a host, except for a Unix socket, which must have none. go-redis would silently use localhost for a
 	// missing host, and ignore a host before a socket's path.
@@ -309,13 +335,36 @@ func parseURL(address string) (endpoint, error) {
 	if err != nil {
 		// Refuse an unknown parameter: ignoring one, such as a key prefix, could give a lock two holders. Leave out the
 		// error of go-redis, since it may quote a part of the password.
-		return endpoint{}, fmt.Errorf("tenure: %w: the URL has an unknown parameter or a bad value; it may have replicas=N, "+
-			"batch=no, durable=yes, and what redis.ParseURL of go-redis %s accepts", ErrInvalid, redis.Version())
+		return endpoint{}, fmt.Errorf("tenure: %w: the URL has %s; it may have replicas=N, batch=no, durable=yes, "+
+			"and what redis.ParseURL of go-redis %s accepts", ErrInvalid, describeRefused(parameters), redis.Version())
 	}
 	server := endpointOf(given)
 	server.own = append(server.own, options...)
 	server.isDurable = isDurable
 	return server, nil
+}
+
+// describeRefused says what is wrong with parameters that go-redis has refused. It names only a well-known parameter of
+// another client, since any other name may be a part of the password.
+func describeRefused(parameters url.Values) string {
+	for _, name := range []string{"ssl", "tls"} {
+		if parameters.Has(name) {
+			return "the unsupported parameter " + name + "; remove it, and use rediss:// for TLS"
+		}
+	}
+	if index := slices.IndexFunc(foreignParameters, parameters.Has); index >= 0 {
+		return "the unsupported parameter " + foreignParameters[index]
+	}
+	return "an unknown parameter or a bad value"
+}
+
+// foreignParameters are parameters that go-redis refuses, and that URLs for other clients often have. They come from
+// docs/addresses.md.
+var foreignParameters = []string{
+	"ssl_cert_reqs", "ssl_ca_certs", "ssl_certfile", "ssl_keyfile", "ssl_check_hostname", "ca", "cert", "server_name",
+	"insecure", "username_file", "password_file", "master_name", "family", "decode_responses", "health_check_interval",
+	"socket_timeout", "socket_connect_timeout", "socket_keepalive", "retry_on_timeout", "max_connections", "prefix",
+	"key_prefix", "namespace",
 }
 
 func takeDurable(parameters url.Values) bool {

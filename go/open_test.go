@@ -2,6 +2,8 @@ package tenure
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -62,11 +64,61 @@ func TestABadAddressIsRefusedWithoutItsPassword(t *testing.T) {
 		}
 		for _, address := range []string{
 			"", host, "x" + good, good + "/x", good + "/-1", good + "," + host, good + "#x",
+			" \n", `""`, `"` + good, good + `/0"`, `"` + good + "'", "valkey-cluster://" + host,
 			good + "?prefix=a", good + "?replicas=-1", good + "?replicas=1&replicas=2", good + "?" + password,
 			"redis://app:" + password + "/@" + host, "redis://app:%" + password + "@" + host,
 		} {
 			_, err := OpenURL(address)
 			w.fails(err, ErrInvalid)
+		}
+	})
+}
+
+func TestAURLMayBeWrittenAsInAFileOfSettings(t *testing.T) {
+	const plain = "redis://app:a,'b@cache:6380/2"
+	for _, address := range []string{
+		plain, plain + "\n", plain + "\r\n", " " + plain + " ", `"` + plain + `"`, `" ` + plain + ` "` + "\n",
+		"'redis://app:a,%27b@cache:6380/2'", "valkey://app:a,'b@cache:6380/2", "VALKEY://app:a,'b@cache:6380/2",
+		"rediss://app:a,'b@cache:6380/2", "valkeys://app:a,'b@cache:6380/2",
+	} {
+		client, err := OpenURL(address)
+		if err != nil {
+			t.Errorf("%q: %v", address, err)
+			continue
+		}
+		got := client.options
+		if client.isQuorum() || client.primary.Addrs[0] != "cache:6380" || got.DB != 2 || got.Password != "a,'b" {
+			t.Errorf("%q is read as another address", address)
+		}
+		if hasTLS := got.TLSConfig != nil; hasTLS != (strings.HasPrefix(address, "rediss") || strings.HasPrefix(address, "valkeys")) {
+			t.Errorf("%q: TLS is %v", address, hasTLS)
+		}
+		client.Close()
+	}
+}
+
+func TestAListOfURLsMayHaveQuotes(t *testing.T) {
+	for _, list := range []string{
+		"redis://a,valkey://b", ", redis://a valkey://b,\n", `"redis://a,valkey://b"` + "\n", `"redis://a", "valkey://b"`,
+		`'redis://a' "valkey://b"`, `"'redis://a','valkey://b'"`,
+	} {
+		if urls := splitURLs(list); !slices.Equal(urls, []string{"redis://a", "valkey://b"}) {
+			t.Errorf("%q is read as %q", list, urls)
+		}
+	}
+}
+
+func TestARefusedParameterIsNamedOnlyIfItIsWellKnown(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		for query, part := range map[string]string{
+			"ssl=true":                   "parameter ssl; remove it, and use rediss:// for TLS",
+			"db=1&family=" + password:    "parameter family",
+			password + "=1&key_prefix=a": "parameter key_prefix",
+			password + "=1":              "an unknown parameter",
+		} {
+			_, err := OpenURL("redis://cache?" + query)
+			w.fails(err, ErrInvalid)
+			w.mentions(err, part)
 		}
 	})
 }
@@ -92,7 +144,7 @@ func TestOpenRefusesWhatItDoesNotOffer(t *testing.T) {
 			"quorum":     {Addrs: []string{address, address, address}},
 			"is missing": {},
 			"in Addrs":   {Addrs: []string{""}},
-			"database 0": {Addrs: []string{address}, IsClusterMode: true, DB: 1},
+			"NewClient":  {Addrs: []string{address}, IsClusterMode: true, DB: 1},
 		} {
 			options.Dialer = n.dial
 			options.Password = password
@@ -127,6 +179,36 @@ func TestOpenLikeReachesTheServersOfItsModel(t *testing.T) {
 			w.check(w.value() != "", "the lock is elsewhere")
 			w.ok(client.Close())
 			w.isFree()
+		})
+	}
+}
+
+// Only Valkey 9 can give a cluster further databases. The tests' cluster has none, so its refusal shows that the client
+// has asked for the model's database.
+func TestOpenLikeSelectsTheDatabaseOfAClustersClient(t *testing.T) {
+	for name, options := range map[string]redis.ClusterOptions{
+		"NewClient": {NewClient: func(node *redis.Options) *redis.Client {
+			node.DB = 2
+			return redis.NewClient(node)
+		}},
+		"OnConnect": {OnConnect: func(ctx context.Context, conn *redis.Conn) error { return conn.Select(ctx, 2).Err() }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runWorld(t, cluster(), func(w *world) {
+				n := w.newNetwork()
+				options.Addrs = w.options.Addrs
+				options.Dialer = n.dial
+				options.MaintNotificationsConfig = withoutLookup()
+				model := redis.NewClusterClient(&options)
+				defer model.Close()
+				client, err := OpenLike(model)
+				w.ok(err)
+				defer client.Close()
+				_, err = client.Lock(w.key, Options{}).TryAcquire(w.Context())
+				w.fails(err, ErrUnavailable)
+				w.mentions(n.commands(), "[select 2]")
+				w.isFree()
+			})
 		})
 	}
 }
