@@ -117,7 +117,7 @@ func (w *waiters) IsWaiting() bool {
 }
 
 // Deliver passes a script's message to its waiter. It drops a message for a waiter that is gone, since that waiter's
-// undo passes the lock on.
+// undo passes the lock on. It must not release that lock token itself: the waiter may have got the lock by a poll.
 func (w *waiters) Deliver(message wire.Message) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

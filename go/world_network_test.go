@@ -68,6 +68,8 @@ type network struct {
 	isMuted atomic.Bool
 	// connections counts the open ones.
 	connections atomic.Int64
+	// maxClients, if set, is the number of open connections at which the server refuses further ones.
+	maxClients atomic.Int64
 
 	mu      sync.Mutex
 	fault   fault
@@ -179,6 +181,8 @@ type relay struct {
 	// news says that a command has run, which may have published a message.
 	news         chan struct{}
 	isSubscribed bool
+	// isSurplus says that the connection was opened beyond maxClients.
+	isSurplus bool
 }
 
 type frame struct {
@@ -192,8 +196,10 @@ type delivery struct {
 }
 
 func (r *relay) serve() {
-	r.network.connections.Add(1)
+	open := r.network.connections.Add(1)
 	defer r.network.connections.Add(-1)
+	limit := r.network.maxClients.Load()
+	r.isSurplus = limit > 0 && open > limit
 	// A pipe has no buffer, and a socket has one in each direction.
 	inbox := make(chan frame, 1000)
 	outbox := make(chan delivery, 1000)
@@ -246,8 +252,15 @@ func (r *relay) forward(request frame) ([]byte, error) {
 	if verdict == swallow {
 		return nil, nil
 	}
-	if reply := r.network.world.standIn(r.address, request.words); reply != nil {
-		return []byte(encode(reply)), nil
+	if r.isSurplus {
+		return []byte(encode(wire.Refusal("ERR max number of clients reached"))), nil
+	}
+	pretended := r.network.world.standIn(r.address, request.words)
+	if _, isHangUp := pretended.(hangUp); isHangUp {
+		return nil, io.EOF
+	}
+	if pretended != nil {
+		return []byte(encode(pretended)), nil
 	}
 	if _, err := r.server.Write(r.network.world.serverClock.Load().rewrite(request)); err != nil {
 		return nil, err

@@ -93,6 +93,9 @@ func (w *world) standIn(address string, c command) any {
 // unanswered stands for a reply that never comes.
 type unanswered struct{}
 
+// hangUp stands for a server that closes the connection, and does not run the command.
+type hangUp struct{}
+
 func encode(value any) string {
 	switch value := value.(type) {
 	case wire.Refusal:

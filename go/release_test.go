@@ -1,0 +1,111 @@
+package tenure
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"example.com/tenure/internal/transport"
+	"example.com/tenure/internal/wire"
+)
+
+// longOutage outlasts a key and a tombstone.
+const longOutage = 2 * (ttl + transport.LatestArrival)
+
+func TestAnUndoWithAnEntryOutlastsAnyOutage(t *testing.T) {
+	for name, kind := range map[string]func(*Lock) *Lock{
+		"exclusive": func(lock *Lock) *Lock { return lock },
+		"reader":    (*Lock).Reader,
+	} {
+		t.Run(name, func(t *testing.T) {
+			everywhere(t, func(w *world) {
+				guard := w.hold(w.user().lock)
+				u := w.user()
+				waiter := w.wait(w.deadline(time.Second), kind(u.lock))
+				time.Sleep(time.Second / 2)
+				u.setDown(true)
+				w.mentions((<-waiter).err, ErrUnavailable.Error())
+				time.Sleep(longOutage)
+				w.check(len(w.entries()) == 1, "the queue has %q", w.entries())
+
+				u.setDown(false)
+				time.Sleep(10 * time.Second)
+				w.check(len(w.entries()) == 0, "the queue has %q", w.entries())
+				w.ok(guard.Release(w.Context()))
+				w.isFree()
+			})
+		})
+	}
+}
+
+func TestOtherUndosEndOnceTheKeyMustHaveExpired(t *testing.T) {
+	for name, fail := range map[string]func(*world, user){
+		"without an entry": func(w *world, u user) {
+			w.pretend(answering("evalsha", hangUp{}))
+			_, err := u.lock.TryAcquire(w.Context())
+			w.fails(err, ErrUnavailable)
+		},
+		"at a permanent refusal": func(w *world, u user) {
+			w.hold(w.user().lock)
+			waiter := w.wait(w.deadline(time.Second), u.lock)
+			w.pretend(answering("evalsha "+wire.ReleaseScript.Hash, wire.Refusal("NOPERM No permissions to access a key")))
+			<-waiter
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onOneServer(t, func(w *world) {
+				u := w.user()
+				fail(w, u)
+				time.Sleep(longOutage)
+				w.check(u.count(wire.ReleaseScript) > 2, "the undo was not repeated")
+				w.ok(u.Close())
+				w.pretend(nil)
+			})
+		})
+	}
+}
+
+func TestCloseEndsAnUndoThatIsNeverAnswered(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		w.hold(w.user().lock)
+		u := w.user()
+		w.wait(w.deadline(time.Second), u.lock)
+		u.setDown(true)
+		time.Sleep(longOutage)
+		w.fails(u.Close(), ErrUnavailable)
+	})
+}
+
+func TestAnUndoIsRepeatedWhileTheServerRefusesWrites(t *testing.T) {
+	for script, waiters := range map[*wire.Script]int{wire.ReleaseScript: 1, wire.ReleaseBatchScript: 5} {
+		// The test changes a setting, so it needs a server of its own.
+		runWorld(t, redis.UniversalOptions{Addrs: []string{startServer(t)}}, func(w *world) {
+			holder := w.user()
+			u := w.userWithConnections(1)
+			queued := func() (count int64) {
+				for i := range waiters {
+					count += w.admin.ZCount(w.Context(), w.numbered(u, i).queue, "0", fmt.Sprint("(", tombstones)).Val()
+				}
+				return count
+			}
+			// A cancelled wait reports no timeout, so its undo can join a batch.
+			ctx, cancel := context.WithCancel(w.Context())
+			for i := range waiters {
+				w.hold(w.numbered(holder, i))
+				w.wait(ctx, w.numbered(u, i))
+			}
+			w.ok(w.admin.ConfigSet(w.Context(), "min-replicas-to-write", "1").Err())
+			w.together(u, 1, func(int) { cancel() })
+			time.Sleep(time.Second)
+			w.check(u.count(script) > 0, "the undos have used another script")
+			w.check(queued() == int64(waiters), "the queues have %d entries", queued())
+
+			w.ok(w.admin.ConfigSet(w.Context(), "min-replicas-to-write", "0").Err())
+			time.Sleep(transport.MaxReleasePause)
+			w.check(queued() == 0, "%d entries remain", queued())
+		})
+	}
+}
