@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net"
 	"sync/atomic"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -15,6 +16,10 @@ import (
 // ErrReconnected says that a link's one connection has ended. Failing with it keeps go-redis from replacing the
 // connection unnoticed.
 var ErrReconnected = errors.New("the connection was closed")
+
+// DialPause is how long a link waits after a failed dial before it reports the failure. Whatever retries then dials at
+// most ten times a second, and delays nobody else's dial. go-redis logs each failed one. Its version 9.17 pauses as long.
+const DialPause = 100 * time.Millisecond
 
 // Link is a go-redis client with a single connection, which it opens with its first command and never replaces. With a
 // go-redis pool, tenure could neither drop idle connections, nor tell which server is behind each.
@@ -73,6 +78,9 @@ func (l *Link) RoundTrip(ctx context.Context, commands ...*redis.Cmd) error {
 	l.awaitsReply.Store(!isAnswered)
 	if !l.hasServed.Load() && (!isAnswered || l.stage.Load() != loggedIn) {
 		l.hasFailed.Store(true)
+		if l.stage.Load() == dialing {
+			pauseAfterDial(ctx)
+		}
 		return l.explain(ctx, failure)
 	}
 	if !isAnswered {
@@ -93,6 +101,13 @@ func (l *Link) RoundTrip(ctx context.Context, commands ...*redis.Cmd) error {
 		}
 	}
 	return nil
+}
+
+func pauseAfterDial(ctx context.Context) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(DialPause):
+	}
 }
 
 func (l *Link) noteSuccess() {

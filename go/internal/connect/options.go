@@ -60,6 +60,9 @@ func forLink(given *redis.Options, timeout time.Duration) redis.Options {
 	options.WriteTimeout = timeout
 	options.MaxRetries = -1
 	options.DialerRetries = 1
+	// Turn off the pause after a failed dial, which only some versions of go-redis make. A link has its own, DialPause.
+	// Zero would select the default.
+	options.DialerRetryTimeout = time.Nanosecond
 	// Use a pool size of 2, although a link has one connection. With a size of 1, go-redis would redial in the
 	// background.
 	options.PoolSize = 2
