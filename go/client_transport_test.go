@@ -28,7 +28,7 @@ func (w *world) together(u user, count int, work func(int)) {
 		<-gate
 		return pass
 	}))
-	w.wait(w.Context(), u.Lock(w.key+randomHex(8), Options{TTL: ttl}))
+	w.wait(w.Context(), u.Lock(w.key+"-"+randomHex(8), Options{TTL: ttl}))
 	var tasks task.Group
 	for i := range count {
 		tasks.Start(func() { work(i) })
@@ -117,11 +117,9 @@ func TestBatchesNeedASingleServerOnEachConnection(t *testing.T) {
 		batches := func(u user) bool {
 			u.cut()
 			w.ok(w.hold(u.lock).Release(w.Context()))
-			before := u.count(wire.AcquireBatchScript)
-			errs := make([]error, 5)
-			w.together(u, 5, func(i int) { _, errs[i] = u.Lock(w.key+randomHex(6), Options{}).TryAcquire(w.Context()) })
-			w.ok(errors.Join(errs...))
-			return u.count(wire.AcquireBatchScript) > before
+			isBatch, err := w.triesTogether(u)
+			w.ok(err)
+			return isBatch
 		}
 		u := w.userWithConnections(1)
 		for _, lacking := range []string{"client tracking", "hello"} {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"example.com/tenure/internal/connect"
 	"example.com/tenure/internal/transport"
 	"example.com/tenure/internal/wire"
 )
@@ -81,7 +82,7 @@ func (c *Client) suspectProxy(ctx context.Context, key string) (doubt string, _ 
 	case err == nil:
 		c.isOneServer.Store(true)
 		return "", nil
-	case transport.OutcomeOf(err) == transport.Refused && !wire.IsBusy(err):
+	case transport.OutcomeOf(err) == transport.Refused && !connect.IsOutage(err):
 		return fmt.Sprintf("it refuses HELLO or CLIENT TRACKING (%v)", err), nil
 	case ctx.Err() != nil:
 		return "", endOf(ctx)

@@ -44,6 +44,8 @@ type endpoint struct {
 	hooks *sharedHooks
 	// lastLogin has the last credentials from the provider that the server has accepted, and not refused since.
 	lastLogin atomic.Pointer[credentials]
+	// hasAnswered says that the server has replied to the first command of some link, if only with an error.
+	hasAnswered atomic.Bool
 }
 
 // NewConnector returns a connector for primaries and the nodes of a cluster.

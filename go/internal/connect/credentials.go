@@ -73,8 +73,9 @@ func (l *Link) rememberLogin() {
 	}
 }
 
-// forgetLogin is called after a refusal, and discards the saved credentials if this link has used them. It reports
-// whether the link had reused old credentials, in which case fresh ones from the provider may succeed.
+// forgetLogin is called after a refusal that may be due to the credentials, and discards the saved ones if this link has
+// used them. It reports whether the link had reused old credentials, in which case fresh ones from the provider may
+// succeed.
 func (l *Link) forgetLogin() bool {
 	l.endpoint.lastLogin.CompareAndSwap(l.login.used.Load(), nil)
 	return l.login.isReused.Load()

@@ -79,7 +79,8 @@ func (l *Link) explain(ctx context.Context, err error) error {
 	if greeting := l.greeting.Load(); greeting != nil && isHangUp(err) {
 		err = *greeting
 	}
-	if wire.IsRefusal(err) && l.forgetLogin() && !l.hasServed.Load() {
+	mayBlameLogin := wire.IsRefusal(err) && l.ofReply(err).remedy != wait
+	if mayBlameLogin && l.forgetLogin() && !l.hasServed.Load() {
 		return ErrReconnected
 	}
 	found, isKnown := l.diagnose(ctx, err)
@@ -146,7 +147,7 @@ func (l *Link) ofReply(err error) diagnosis {
 		return diagnosis{"does not let this user select a database", "grant +select, or leave out DB", correct}
 	case says(err, "noperm"):
 		return diagnosis{"denies this user a permission", "docs/acl.md lists those that a lock needs", correct}
-	case isOutage(err):
+	case IsOutage(err):
 		return diagnosis{"cannot serve now", "try again later", wait}
 	default:
 		// Treat an unknown refusal as temporary. It may be an outage of a cloud's login service, for which each
@@ -165,10 +166,13 @@ func hasProvider(options *redis.Options) bool {
 		options.StreamingCredentialsProvider != nil
 }
 
-// isOutage reports whether the error shows a transient state of a server, or that Envoy or twemproxy cannot reach its
-// server.
-func isOutage(err error) bool {
-	for _, code := range []string{"LOADING", "BUSY", "MASTERDOWN", "CLUSTERDOWN", "TRYAGAIN", "OOM", "MISCONF"} {
+// IsOutage reports whether an error reply shows a transient state of a server, or that Envoy or twemproxy cannot reach
+// its server. Such a reply says nothing about what the server is, or which commands it has. err may be nil.
+func IsOutage(err error) bool {
+	if !wire.IsRefusal(err) {
+		return false
+	}
+	for _, code := range []string{"LOADING", "BUSY", "MASTERDOWN", "CLUSTERDOWN", "TRYAGAIN", "OOM", "NOREPLICAS", "MISCONF"} {
 		if redis.HasErrorPrefix(err, code) {
 			return true
 		}
@@ -193,9 +197,10 @@ func (l *Link) ofHangUp(ctx context.Context) diagnosis {
 	if options.TLSConfig != nil {
 		return diagnosis{closed, "it may be down, need TLSConfig.Certificates, or " + proxy, wait}
 	}
-	// Test whether the server expects TLS, unless these settings have worked before. Skip that with the user's own
-	// Dialer, which may already use TLS.
-	if options.Dialer == nil && !l.connector.hasWorked.Load() && speaksTLS(ctx, options.Network, options.Addr) {
+	// Test whether the server expects TLS, unless plain text has been answered before: a proxy may accept both, and hang
+	// up during an outage. Skip the test with the user's own Dialer, which may already use TLS.
+	acceptsPlainText := l.connector.hasWorked.Load() || l.endpoint.hasAnswered.Load()
+	if options.Dialer == nil && !acceptsPlainText && speaksTLS(ctx, options.Network, options.Addr) {
 		return diagnosis{"expects TLS at this port", "set TLSConfig, or use rediss://", correct}
 	}
 	return diagnosis{closed, "it may be down, need TLS (TLSConfig, or rediss://), or " + proxy, wait}
@@ -206,7 +211,7 @@ func (l *Link) ofTLS(err error) (found diagnosis, isKnown bool) {
 	var invalid x509.CertificateInvalidError
 	switch {
 	case errors.Is(err, errPlainAnswer) || errors.As(err, new(tls.RecordHeaderError)):
-		return diagnosis{"does not speak TLS at this port", "use its TLS port, or redis:// and no TLSConfig", correct}, true
+		return diagnosis{"does not speak TLS at this port", "use its TLS port, or redis:// and no TLSConfig", remedy}, true
 	case errors.As(err, new(x509.HostnameError)):
 		return diagnosis{"has a certificate for another name", "use that name, or set TLSConfig.ServerName", remedy}, true
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:

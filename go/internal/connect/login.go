@@ -162,6 +162,9 @@ func (w witness) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
 	return func(ctx context.Context, command redis.Cmder) error {
 		isGreeting := w.link.stage.CompareAndSwap(gettingCredentials, loggingIn)
 		err := next(ctx, command)
+		if isGreeting && (err == nil || wire.IsRefusal(err)) {
+			w.link.endpoint.hasAnswered.Store(true)
+		}
 		if isGreeting && wire.IsRefusal(err) && !lacksHello(err) {
 			refusal := err
 			w.link.greeting.Store(&refusal)

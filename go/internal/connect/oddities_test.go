@@ -52,7 +52,8 @@ func oddities(t *testing.T, id identity, plain, secure server) []oddity {
 	requests := []string{"eval", "evalsha", "cluster", "sentinel"}
 	return []oddity{
 		{name: "TLS only at the server", server: secure.address, cause: "expects TLS", mayPassOnceAccepted: true},
-		{name: "TLS only at the client", client: trusting, server: plain.address, cause: "does not speak TLS"},
+		{name: "TLS only at the client", client: trusting, server: plain.address, cause: "does not speak TLS",
+			mayPassOnceAccepted: true},
 		{name: "an untrusted certificate", client: trusting, server: startTLS(t, stranger, "no").address,
 			cause: "untrusted certificate", mayPassOnceAccepted: true},
 		{name: "a client certificate is needed", client: trusting, server: startTLS(t, id, "yes").address,

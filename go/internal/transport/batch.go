@@ -6,6 +6,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"example.com/tenure/internal/connect"
 	"example.com/tenure/internal/wire"
 )
 
@@ -19,7 +20,9 @@ func (p pipeline) probe(ctx context.Context) error {
 	tracking := redis.NewCmd(ctx, wire.TrackingOff("").Encode(false).Words(nil, false)...)
 	err := p.roundTrip(ctx, tracking)
 	p.isOneServer = err == nil && tracking.Err() == nil
-	p.nextProbe = time.Now().Add(RefusedPause)
+	if !connect.IsOutage(tracking.Err()) {
+		p.nextProbe = time.Now().Add(RefusedPause)
+	}
 	return err
 }
 

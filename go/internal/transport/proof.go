@@ -6,6 +6,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"example.com/tenure/internal/connect"
 	"example.com/tenure/internal/topology"
 	"example.com/tenure/internal/wire"
 )
@@ -38,6 +39,10 @@ func (d *directory) recognize(ctx context.Context, c *connection) error {
 	}
 	info := redis.NewCmd(ctx, "info", "server")
 	err := c.roundTrip(ctx, info)
+	if connect.IsOutage(info.Err()) {
+		// Only a server that hides its run ID is exempt from the check.
+		return info.Err()
+	}
 	if runID := wire.ReadRunID(info.Val()); runID != "" && runID != proof.RunID {
 		return fmt.Errorf("%s is not the server that the sentinels know at this address", address)
 	}

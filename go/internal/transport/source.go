@@ -147,14 +147,27 @@ func (s *source) connector() *connect.Connector {
 	return s.transport.Connector
 }
 
-// awaitSwitches listens for a sentinel's failover announcements. If the sentinel refuses the subscription, the client
-// learns of a failover by its regular polling. If the subscription ends, it closes the connection, so that the next one
-// subscribes again.
+// awaitSwitches listens for a sentinel's failover announcements, and tries to subscribe again after a transient error.
+// Without a subscription, the client learns of a failover by its regular polling. If the subscription ends, it closes
+// the connection, so that the next one subscribes again.
 func (s *source) awaitSwitches(c *sourceConnection) {
+	for {
+		wasSubscribed, err := s.receiveSwitches(c)
+		if wasSubscribed {
+			c.end()
+			return
+		}
+		if wire.IsPermanent(err) || !s.transport.pause(c.ctx, maxSubscribePause) {
+			return
+		}
+	}
+}
+
+// receiveSwitches subscribes once, and passes the announcements on until that fails.
+func (s *source) receiveSwitches(c *sourceConnection) (wasSubscribed bool, _ error) {
 	ctx, cancel := context.WithCancel(c.ctx)
 	defer cancel()
 	messages, err := s.transport.subscribe(ctx, s.connector(), s.address, "+switch-master")
-	wasSubscribed := false
 	for err == nil {
 		var event any
 		event, err = messages.Receive(ctx)
@@ -163,7 +176,5 @@ func (s *source) awaitSwitches(c *sourceConnection) {
 			offer(c.switches, struct{}{})
 		}
 	}
-	if wasSubscribed {
-		c.end()
-	}
+	return wasSubscribed, err
 }

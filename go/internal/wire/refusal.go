@@ -123,9 +123,6 @@ func IsMoved(err error) bool { return redis.HasErrorPrefix(err, "MOVED ") }
 // IsCrossSlot reports whether the keys of a command are on several servers.
 func IsCrossSlot(err error) bool { return redis.HasErrorPrefix(err, "CROSSSLOT") }
 
-// IsBusy reports whether a slow script keeps the server from answering.
-func IsBusy(err error) bool { return redis.HasErrorPrefix(err, "BUSY") }
-
 // LacksScript reports whether the server needs the script's text.
 func LacksScript(err error) bool { return redis.HasErrorPrefix(err, "NOSCRIPT") }
 
