@@ -5,11 +5,12 @@ package transport
 import "time"
 
 // noteClientLimit records that the server has refused a connection for lock requests, since it has reached its
-// maxclients.
-func (n *node) noteClientLimit() {
+// maxclients. took is how long that refusal has taken. A distant server counts as full for longer, or renewals would
+// spend much of their time on connections that are refused.
+func (n *node) noteClientLimit(took time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.clientLimitEnd = time.Now().Add(clientLimitTimeout)
+	n.clientLimitEnd = time.Now().Add(clientLimitTimeout + openingTrips*min(took, clientLimitTimeout))
 }
 
 // mustShare reports whether a new pipeline must wait for a connection that is in use, since the server has recently
@@ -38,6 +39,6 @@ func (n *node) closeSpare() {
 	n.closeLanesUnusedFor(0)
 }
 
-// clientLimitTimeout is how long a server counts as full after a refusal, and how long a read or commit keeps dialling
-// such a server. That outlasts a burst of short connections.
+// clientLimitTimeout is how long a nearby server counts as full after a refusal, and how long a read or commit keeps
+// dialling a full server. That outlasts a burst of short connections.
 const clientLimitTimeout = time.Second

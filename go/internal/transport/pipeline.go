@@ -31,7 +31,8 @@ type call struct {
 	err    error
 }
 
-// pipeline sends requests of one lane over one connection.
+// pipeline sends requests of one lane over one connection. One of renewals may also carry requests of other lanes, which
+// do not affect its time limits.
 type pipeline struct {
 	*connection
 	lane              laneKind
@@ -50,8 +51,10 @@ type pipeline struct {
 func (c *connection) send(requests []*request) []*call {
 	p := pipeline{connection: c, lane: requests[0].lane, shortest: requests[0].limit, isCheck: true}
 	for _, r := range requests {
-		p.shortest = min(p.shortest, r.limit)
-		p.longest = max(p.longest, r.limit)
+		if r.lane == p.lane {
+			p.shortest = min(p.shortest, r.limit)
+			p.longest = max(p.longest, r.limit)
+		}
 		p.isCheck = p.isCheck && r.isCheck
 	}
 	// Hooks see the values of the first caller's context.
@@ -59,9 +62,10 @@ func (c *connection) send(requests []*request) []*call {
 	p.silenceTimeout = p.shortest
 	var err error
 	if !c.isOpen {
+		began := time.Now()
 		err = p.open(ctx)
 		if err != nil && connect.IsClientLimit(err) {
-			c.node.noteClientLimit()
+			c.node.noteClientLimit(time.Since(began))
 		}
 	} else if p.lane != renewals {
 		// An open connection may have died silently. So start a health check early enough to resend on a new one,
