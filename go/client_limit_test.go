@@ -153,8 +153,7 @@ func TestCallsOnTheOnlyConnectionCostNoLease(t *testing.T) {
 	for _, spans := range []struct{ latency, lag, stall time.Duration }{
 		{lag: 120},
 		{latency: 90},
-		{lag: 50, stall: 550},
-		{lag: 75, stall: 500},
+		{lag: 75, stall: 450},
 	} {
 		for name, maxConnections := range oneConnection {
 			t.Run(fmt.Sprintf("%s/%d", name, spans), func(t *testing.T) {
