@@ -115,17 +115,21 @@ export class Client {
 
   /**
    * Creates a client from an ioredis or node-redis client, or from the options of one. It copies
-   * the servers, database, login, TLS settings and `keyPrefix`, but opens its own connections.
+   * the servers, database, login, TLS settings and `keyPrefix`, but opens its own connections. It
+   * warns if it takes another database than a cluster client uses.
    * @param redis An array of them makes a quorum.
    * @param options They replace what `redis` says, even a setting that would be refused. A `prefix`
    * follows its `keyPrefix` in the keys of locks; those of `guard.data` get only the `keyPrefix`.
-   * @throws {TenureError} `invalid` for a mock, and for a setting that tenure can neither follow nor
-   * safely ignore.
+   * @throws {TenureError} `invalid` for a mock, a multi-database client, and a setting that tenure
+   * can neither follow nor safely ignore.
    */
   static fromRedis(redis: object | readonly object[], options?: ClientOptions): Client {
     const copied = settingsOfRedis(redis, check.onlyOptions(options, OPTIONS));
     const client = new Client(copied.address, copied.options);
     client.#callers.dataPrefix = copied.keyPrefix;
+    for (const warning of copied.databaseWarnings) {
+      process.emitWarning(warning, { code: "TENURE_DATABASE_DIFFERS" });
+    }
     return client;
   }
 

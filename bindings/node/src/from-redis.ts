@@ -20,21 +20,27 @@ const OF_NODE_REDIS = [
 
 const EXPECTED = "a client of ioredis or node-redis, or the options of one";
 
+interface Copied {
+  address: string;
+  options: Fields;
+  keyPrefix?: Buffer;
+  /** They show addresses, so emit them only once `new Client` has accepted those. */
+  databaseWarnings: string[];
+}
+
 /**
  * Returns the arguments for a `Client` that reaches the same keys as `redis`, with the same login.
  * The caller's `own` options replace the copied ones.
  * @internal
  */
-export function settingsOfRedis(
-  redis: unknown,
-  own: Fields,
-): RedisSettings & { keyPrefix?: Buffer } {
+export function settingsOfRedis(redis: unknown, own: Fields): Copied {
   const all: unknown[] = Array.isArray(redis) ? redis : [redis];
   const [first, ...others] = all.map((one) => withoutReplaced(ofOne(one), own));
   if (first === undefined) {
     throw invalid("redis", "the array has no client");
   }
   const { address, options } = others.length === 0 ? first : ofQuorum([first, ...others]);
+  const databaseWarnings = [first, ...others].flatMap((one) => one.databaseWarning ?? []);
   const copiedPrefix = options.prefix;
   for (const [name, value] of Object.entries(own)) {
     if (value !== undefined) {
@@ -43,7 +49,7 @@ export function settingsOfRedis(
   }
   throwRefusal(options);
   if (copiedPrefix === undefined) {
-    return { address, options };
+    return { address, options, databaseWarnings };
   }
   const keyPrefix = Buffer.from(key("keyPrefix", copiedPrefix));
   if (keyPrefix.length > 0 && all.some(ignoresKeyPrefix)) {
@@ -59,7 +65,7 @@ export function settingsOfRedis(
   if (own.prefix !== undefined) {
     options.prefix = Buffer.concat([keyPrefix, Buffer.from(key("prefix", own.prefix))]);
   }
-  return { address, options, keyPrefix };
+  return { address, options, keyPrefix, databaseWarnings };
 }
 
 /**
@@ -163,6 +169,14 @@ function ofIoredisClient(client: Fields): RedisSettings {
 }
 
 function optionsOfNodeRedis(client: Fields): Fields {
+  // A multi-database client, which has a manager, shows the options of whichever member is active.
+  if ("_mgr" in client) {
+    throw invalid(
+      "redis",
+      "a multi-database client switches between servers, so two processes could hold one lock; " +
+        "choose one member for all processes, and pass its options, as in fromRedis({ url })",
+    );
+  }
   if ("options" in client) {
     refuseMock(typeof client.isOpen === "boolean");
     return fields(client.options);

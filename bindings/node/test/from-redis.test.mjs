@@ -10,7 +10,16 @@ import { test } from "node:test";
 import { inspect } from "node:util";
 
 import { Cluster, Redis } from "ioredis";
-import { createClient, createClientPool, createCluster, createSentinel } from "redis";
+import {
+  createClient,
+  createClientPool,
+  createCluster,
+  createMultiDbClient,
+  createMultiDbClientPool,
+  createMultiDbCluster,
+  createMultiDbSentinel,
+  createSentinel,
+} from "redis";
 import { Client } from "tenure";
 
 import { SECRET, addUser, partsOf } from "./support/logins.mjs";
@@ -243,6 +252,73 @@ test("a cluster of either library", async (t) => {
     { rootNodes: [{ socket: node }], keyPrefix },
   ]) {
     await leadsTo(t, redis, cluster, keyPrefix);
+  }
+});
+
+test("a cluster keeps its database, with a warning if its client selects another", async (t) => {
+  const { mock } = t.mock.method(process, "emitWarning", () => {});
+  const node = placeOf(cluster);
+  const host = `${node.host}:${node.port}`;
+  const ioredis = (given, redisOptions) => new Cluster([given], { redisOptions, lazyConnect });
+  const nodeRedis = (given, defaults) => createCluster({ rootNodes: [given], defaults });
+  for (const [redis, ours, theirs] of [
+    [ioredis(node), 0, 0],
+    [ioredis(node, { db: "0" }), 0, 0],
+    [ioredis(node, { db: NaN }), 0, 0],
+    [ioredis(`redis://${host}/2`), 0, 0],
+    [ioredis(node, { db: 2 }), 0, 2],
+    [ioredis(node, { db: "2", keyPrefix: "app:" }), 0, 2],
+    [nodeRedis({ url: `redis://${host}/0` }), 0, 0],
+    [nodeRedis({ socket: node }, { database: 2 }), 2, 2],
+    [nodeRedis({ url: `redis://${host}/2` }, { database: 2 }), 2, 2],
+    [nodeRedis({ url: `redis://${host}/2` }), 2, 0],
+    [nodeRedis({ url: `redis://${host}/0` }, { database: 2 }), 0, 2],
+    [{ rootNodes: [{ socket: node, database: 2 }], defaults: { database: 3 } }, 2, 3],
+  ]) {
+    mock.resetCalls();
+    const client = fromRedis(t, redis);
+    const warnings = mock.calls.map((call) => call.arguments);
+    assert.equal(warnings.length, ours === theirs ? 0 : 1);
+    for (const [message, { code }] of warnings) {
+      assert.equal(code, "TENURE_DATABASE_DIFFERS");
+      assert.match(message, new RegExp(`to database ${theirs}, but tenure uses database ${ours} `));
+      assert.ok(message.includes(` redis-cluster://${host}/${theirs},`), message);
+    }
+    // The tests' cluster has only database 0.
+    if (ours === 0) {
+      assert.ok(await client.ping());
+    } else {
+      await assert.rejects(client.ping(), /database/);
+    }
+  }
+});
+
+test("the warning about a cluster's database shows no password", (t) => {
+  const { mock } = t.mock.method(process, "emitWarning", () => {});
+  const { host, port } = placeOf(cluster);
+  const options = { redisOptions: { db: 2 }, lazyConnect };
+  fromRedis(t, new Cluster([`redis://:${SECRET}@${host}:${port}`], options));
+  const misplaced = new Cluster([{ host: `:${SECRET}@${host}`, port }], options);
+  assert.throws(() => Client.fromRedis(misplaced), { code: "invalid" });
+  assert.equal(mock.callCount(), 1);
+  assert.ok(!mock.calls[0].arguments[0].includes(SECRET));
+});
+
+test("a multi-database client is refused, but not the options of a member", async (t) => {
+  const refusal = { code: "invalid", message: /^redis: a multi-database .*fromRedis\({ url }\)/ };
+  for (const [create, options, address] of [
+    [createMultiDbClient, { url }, url],
+    [createMultiDbClientPool, { url }, url],
+    [createMultiDbCluster, { rootNodes: [{ socket: placeOf(cluster) }] }, cluster],
+    [createMultiDbSentinel, { name, sentinelRootNodes: [placeOf(sentinel)] }],
+  ]) {
+    const { client } = create({ databases: [{ options }, { options }] });
+    for (const redis of [client, client.withTypeMapping({}), [{ url }, client]]) {
+      assert.throws(() => Client.fromRedis(redis), refusal);
+    }
+    if (address) {
+      await leadsTo(t, options, address);
+    }
   }
 });
 

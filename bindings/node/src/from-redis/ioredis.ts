@@ -47,10 +47,10 @@ export function ofIoredisCluster(startupNodes: unknown, options: Fields): RedisS
   const nodes = nodesIn("startupNodes", startupNodes).map((given) => {
     const own = whichAreSet(startupNode(given));
     const node = { ...shared, host: DEFAULT_HOST, port: undefined, ...own };
-    // ioredis selects no database in a cluster.
+    // Keep database 0 even with `redisOptions.db`, since an upgrade must not move a lock.
     return connection({ ...node, tls: shared.tls ?? own.tls, db: 0 });
   });
-  return ofCluster(nodes, options.keyPrefix);
+  return ofCluster(nodes, options.keyPrefix, shared.db);
 }
 
 function startupNode(node: unknown): Fields {

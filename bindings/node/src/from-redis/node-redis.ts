@@ -46,7 +46,8 @@ export function ofNodeRedis(options: Fields): RedisSettings {
       const socket = { ...fields(defaults.socket), ...fields(node.socket) };
       return connection({ ...defaults, ...node, socket });
     });
-    return ofCluster(nodes, options.keyPrefix);
+    // node-redis asks the root nodes only for the topology, so their databases do not count for it.
+    return ofCluster(nodes, options.keyPrefix, connection(defaults).database);
   }
   if (isSet(options.sentinelRootNodes)) {
     const group = {

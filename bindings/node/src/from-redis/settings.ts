@@ -15,6 +15,8 @@ import { commonTls } from "./tls.js";
 export interface RedisSettings {
   address: string;
   options: Fields;
+  /** A warning, if the address has another database than the copied client selects. */
+  databaseWarning?: string;
 }
 
 /** Where a server listens. */
@@ -91,14 +93,28 @@ export function ofServer(server: Connection, prefix: unknown): RedisSettings {
 /**
  * Returns the settings for a cluster. tenure uses one login and one TLS setting for all nodes, so
  * each is taken from the first node that has it.
+ *
+ * `selected` is the database that the copied client uses. If the nodes name another one, that only
+ * causes a warning, since programs may already have locks and data there.
  */
-export function ofCluster(nodes: Connection[], prefix: unknown): RedisSettings {
+export function ofCluster(nodes: Connection[], prefix: unknown, selected: unknown): RedisSettings {
   const hosts = nodes.map((node) => hostAndPort(node, 6379));
   const withLogin = nodes.find((node) => [node.password, node.credentials].some(isSet));
   const tls = nodes.find((node) => node.tls !== undefined)?.tls;
   const replicas = nodes.find((node) => isSet(node.replicas))?.replicas;
   const toAll = { ...(withLogin ?? nodes[0]), tls, replicas };
-  return settings(`-cluster://${hosts.join(",")}?`, toAll, { prefix });
+  const copied = settings(`-cluster://${hosts.join(",")}?`, toAll, { prefix });
+  const ours = Number(toAll.database) || 0;
+  const theirs = Number(selected) || 0;
+  if (ours === theirs) {
+    return copied;
+  }
+  const address = copied.address.replace(/\?db=\d+$/, `/${theirs}`);
+  const databaseWarning =
+    `this cluster client is set to database ${theirs}, but tenure uses database ${ours} for its ` +
+    `locks and guard.data; to use database ${theirs}, give \`new Client\` the address ${address}, ` +
+    "on all hosts at once and while no lock is held (docs/node-reference.md#starting-from-your-client)";
+  return { ...copied, databaseWarning };
 }
 
 /** The settings for a primary that is found through sentinels. */
