@@ -145,6 +145,18 @@ def test_from_redis_refuses_by_name(url):
         tenure.asyncio.Client.from_redis(url)
 
 
+@pytest.mark.parametrize("library", LIBRARIES)
+def test_a_cluster_client_is_refused(library):
+    kind = getattr(library, "RedisCluster", None) or library.ValkeyCluster
+    parts = urlsplit(os.environ["TENURE_TEST_CLUSTER_URL"])
+    host, port = parts.netloc.split(",")[0].split(":")
+    theirs = kind(host=host, port=int(port))
+    with pytest.raises(TypeError, match=r"^redis: .* not \w+Cluster; .*redis-cluster://"):
+        tenure.Client.from_redis(theirs)
+    if library in [redis, valkey]:
+        theirs.close()
+
+
 def test_a_user_without_a_password_keeps_its_name(user, url, server):
     server.execute_command("ACL", "SETUSER", user, "nopass")
     with tenure.Client.from_redis(redis.Redis.from_url(url, username=user.encode())) as client:
