@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import _thread
+import sys
 import threading
 from collections.abc import Callable
 
@@ -25,7 +26,10 @@ def start(service: _native.Service, name: str, work: Callable[[], None]) -> None
 
 
 def start_thread(name: str, run: Callable[..., None], *arguments: object) -> None:
-    """Starts a thread that does not delay the exit."""
+    """Starts a thread that does not delay the exit. Raises `RuntimeError` if it cannot."""
+    # Python 3.12 refuses by itself. Earlier versions would wait forever for the thread to begin.
+    if sys.is_finalizing():
+        raise RuntimeError("no thread can start while the interpreter ends")
     if _thread.start_new_thread.__module__ == "_thread":
         threading.Thread(target=run, name=name, args=arguments, daemon=True).start()
     else:

@@ -131,3 +131,25 @@ def test_a_server_that_does_not_answer_lets_the_process_end(programs, proxy, ser
     holder.proceed()
     assert holder.wait() == (0, [])
     assert server.exists(key)
+
+
+@pytest.mark.parametrize("has_hook", [False, True])
+def test_a_finalizer_can_make_the_first_call(programs, url, server, key, has_hook):
+    def program(url, key, has_hook):
+        class Late:
+            def __init__(self, lock):
+                self.lock = lock
+                self.output = sys.stdout
+                self.is_finalizing = sys.is_finalizing
+
+            def __del__(self):
+                if has_hook:
+                    self.report_metrics(lambda *_: None)
+                with self.lock.acquire():
+                    self.output.write(f"held, finalizing: {self.is_finalizing()}\n")
+
+        Late.report_metrics = staticmethod(tenure.report_metrics)
+        sys.modules["__main__"].late = Late(tenure.Client(url, **OPTIONS).lock(key))
+
+    assert programs.run(program, url, key, has_hook) == ["held, finalizing: True"]
+    assert server.is_clean(key)
