@@ -112,6 +112,11 @@ impl From<AcquireError> for Failure {
                 Self { busy, ..Self::new(error.kind(), &error) }
             }
             AcquireError::Lost(loss) => Self::lost(loss.reason.name(), &error),
+            AcquireError::OtherCalendar { .. } => {
+                let message =
+                    error.to_string().replace("`Period::was`", "the period's option `was`");
+                Self::new(error.kind(), message)
+            }
             _ => Self::new(error.kind(), error),
         }
     }

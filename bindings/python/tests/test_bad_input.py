@@ -2,7 +2,7 @@
 
 import contextlib
 import math
-from datetime import timedelta
+from datetime import date, timedelta
 
 import pytest
 import redis
@@ -32,6 +32,16 @@ def refused(kind, name):
     with pytest.raises(kind, match=rf"\b{name}\b") as raised:
         yield
     assert kind is TypeError or isinstance(raised.value, tenure.Invalid)
+
+
+def test_another_schedule_is_refused_in_the_terms_of_python():
+    # Far from today, so that the job does not become due during the test.
+    month = (date.today() + timedelta(days=180)).month
+    with tenure.Client("memory://") as client:
+        lock = client.lock("report")
+        lock.once(Period.cron(f"0 11 1 {month} *", "UTC")).succeed()
+        with pytest.raises(tenure.Invalid, match="old one with the period's option `was` to"):
+            lock.once(Period.cron(f"0 10 1 {month} *", "UTC"))
 
 
 def test_the_tests_know_all_options():
