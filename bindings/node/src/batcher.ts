@@ -53,6 +53,8 @@ interface Call<Key, Order, Result> {
 
 interface Batch<Key, Order, Result> {
   readonly key: Key;
+  /** When the batch stops waiting for the lock, on the clock of `performance.now`. */
+  readonly deadline: number;
   /** The calls that can still be withdrawn. */
   readonly waiting: Set<Call<Key, Order, Result>>;
   readonly cancellation: AbortController;
@@ -169,7 +171,8 @@ export class Batcher<Key extends string | number, Order, Result> {
 
   #begin(key: Key): Batch<Key, Order, Result> {
     const waiting = new Set<Call<Key, Order, Result>>();
-    const batch = { key, waiting, cancellation: new AbortController() };
+    const deadline = performance.now() + this.#wait;
+    const batch = { key, deadline, waiting, cancellation: new AbortController() };
     const queue = this.#queues.get(key) ?? [];
     queue.push(batch);
     this.#queues.set(key, queue);
@@ -319,8 +322,10 @@ export class Batcher<Key extends string | number, Order, Result> {
         const own = ownError(error, CODES_FROM_LOCK, NOT_RUN);
         // The batch may be older than this call, and time out before the call's deadline. So after
         // `busy` or `unavailable`, move the call to the next batch. But a second `unavailable` in a
-        // row means that the lock fails before its wait ends, so retrying would spin.
-        if (hasCode(error, "busy") || (hasCode(error, "unavailable") && !call.wasUnavailable)) {
+        // row, from a batch that is not older, means that the lock fails before its wait ends, so
+        // retrying would spin.
+        const wouldSpin = call.wasUnavailable && batch.deadline >= call.deadline;
+        if (hasCode(error, "busy") || (hasCode(error, "unavailable") && !wouldSpin)) {
           this.#postpone(batch.key, call, own);
         } else {
           call.reject(own);

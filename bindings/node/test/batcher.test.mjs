@@ -225,6 +225,25 @@ test("only the second unavailable in a row is final", async (t) => {
   assert.equal(waits.length, errors.length);
 });
 
+test("a latecomer keeps its wait if two older batches end out of order", async (t) => {
+  const { batcher, waits, pass } = scripted(t, echo, { maxSize: 2 });
+  const leaving = new AbortController();
+  void rejection(batcher.submit("k", "a", 1, { signal: leaving.signal }));
+  const older = Promise.allSettled(submitAll(batcher, "k", "bc"));
+  await pass(WAIT - 100);
+  leaving.abort();
+  const late = batcher.submit("k", "d", 4);
+  await pass(100);
+  waits[1].refuse(unavailable());
+  await pass(0);
+  waits[0].refuse(unavailable());
+  await older;
+  await pass(0);
+  assert.ok(await isPending(late));
+  waits[2].grant();
+  assert.equal(await late, 4);
+});
+
 test("a repeated ID keeps its whole wait in an older batch", async (t) => {
   const { batcher, batches, waits, pass } = scripted(t, echo, { maxSize: 2 });
   const older = Promise.allSettled(lineUp(batcher, ["ab"]));

@@ -229,6 +229,22 @@ async def test_only_the_second_unavailable_in_a_row_is_final():
     assert sale.lock.queue == []
 
 
+async def test_a_latecomer_keeps_its_wait_if_two_older_batches_end_out_of_order():
+    sale = Sale(max_size=2)
+    sale.lock.error = tenure.Unavailable
+    calls = [await sale.submit(order_id) for order_id in "abc"]
+    await cancel(calls[0])
+    await sale.advance(1)
+    late = await sale.submit("d")
+    await cancel(calls[2])
+    for position in [1, 0]:
+        sale.lock.queue[position].set_exception(tenure.Unavailable("down"))
+        await settle()
+    assert not late.done()
+    await sale.grant()
+    assert late.result() == 1
+
+
 async def test_a_repeated_id_keeps_its_whole_wait_in_an_older_batch():
     sale = Sale(max_size=2)
     sale.lock.error = tenure.Unavailable
@@ -264,6 +280,19 @@ async def test_a_granted_batch_fills_its_vacant_seats(batches, granted, served):
         await sale.grant()
     assert sale.served() == served
     assert [call.result() for call in calls] == [1] * len(calls)
+
+
+async def test_a_moved_order_fails_with_its_new_batch_before_its_wait_ends():
+    async def fail(guard, key, orders):
+        raise tenure.Unavailable("down")
+
+    sale = Sale(max_size=2)
+    sale.work = fail
+    calls = await sale.line_up("a.", "b.")
+    await sale.grant()
+    assert [type(call.exception()) for call in calls] == [tenure.Unavailable] * 2
+    assert sale.served() == ["ab"]
+    assert sale.lock.queue == []
 
 
 async def test_a_batch_takes_no_orders_of_another_key():

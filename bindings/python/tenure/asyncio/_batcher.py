@@ -129,7 +129,7 @@ class Batcher(Generic[K, T, R]):
         if last is not None and len(last.waiting) < self._max_size:
             last.add(call)
             return
-        batch: _Batch[T, R] = _Batch(loop, queue)
+        batch: _Batch[T, R] = _Batch(loop, queue, loop.time() + self._wait)
         # Add the call before creating the task, since an eager task may be granted the lock at
         # once.
         batch.add(call)
@@ -202,8 +202,10 @@ class Batcher(Generic[K, T, R]):
         """Postpones or fails a call whose batch did not get the lock."""
         # The batch may be older than this call, and time out before the call's deadline. So after
         # `Busy` or `Unavailable`, move the call to the next batch. But a second `Unavailable` in a
-        # row means that the lock fails before its wait ends, so retrying would spin.
-        if isinstance(error, Busy) or (isinstance(error, Unavailable) and not call.was_unavailable):
+        # row, from a batch that is not older, means that the lock fails before its wait ends, so
+        # retrying would spin.
+        would_spin = call.was_unavailable and call.batch.deadline >= call.deadline
+        if isinstance(error, Busy) or (isinstance(error, Unavailable) and not would_spin):
             self._postpone(key, call, error)
         else:
             call.reply.set_exception(error)
@@ -245,8 +247,12 @@ class _Call(Generic[T, R]):
 class _Batch(Generic[T, R]):
     """One acquisition of the lock, and the calls that it serves."""
 
-    def __init__(self, loop: asyncio.AbstractEventLoop, queue: _Queue[T, R]) -> None:
+    def __init__(
+        self, loop: asyncio.AbstractEventLoop, queue: _Queue[T, R], deadline: float
+    ) -> None:
         self.loop = loop
+        # The end of the batch's wait, on the loop's clock.
+        self.deadline = deadline
         # The waiting batches of the key, oldest first. This batch is among them until it is sealed.
         self.queue = queue
         # Acquires the lock and runs the work. `None` once it has ended.
