@@ -5,12 +5,16 @@
 //! Exceptions are also created eagerly, since `PyO3` may instantiate a lazy one in the main
 //! interpreter.
 
-use pyo3::{exceptions::PyRuntimeError, ffi, prelude::*, types::PyDict};
+use pyo3::{
+    exceptions::PyRuntimeError,
+    ffi,
+    prelude::*,
+    types::{PyDict, PyType},
+};
 use tenure::error::ErrorKind;
 use tenure_bridge::Failure;
 
-/// The name of the module with the exception classes. It is also their key in an interpreter's
-/// state.
+/// The key of the exception classes in an interpreter's state.
 const ERRORS: &str = "tenure._errors";
 
 pub(crate) type Result<T> = std::result::Result<T, Raised>;
@@ -39,11 +43,17 @@ impl From<Failure> for Raised {
     }
 }
 
-/// Stores the exception classes in the current interpreter. A finalizer may still need them late in
-/// the exit, when imports fail and modules have been emptied.
-pub(crate) fn store_classes(py: Python<'_>) -> PyResult<()> {
-    let classes = py.import(ERRORS)?.dict().copy()?;
-    interpreter_state(py)?.set_item(ERRORS, classes)
+/// Stores an exception class in the current interpreter, and returns it. If an earlier import of the
+/// package has stored a class of that name, returns that one, so that the `except` clauses of both
+/// imports match.
+///
+/// A finalizer may still need the classes late in the exit, when imports fail and modules have been
+/// emptied.
+#[pyfunction]
+pub(crate) fn share_error(kind: Bound<'_, PyType>) -> PyResult<Bound<'_, PyAny>> {
+    let py = kind.py();
+    let classes = interpreter_state(py)?.call_method1("setdefault", (ERRORS, PyDict::new(py)))?;
+    classes.call_method1("setdefault", (kind.name()?, kind))
 }
 
 fn exception(py: Python<'_>, failure: Failure) -> PyResult<Bound<'_, PyAny>> {

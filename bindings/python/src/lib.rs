@@ -28,7 +28,6 @@ use crate::{host::HOST, results::Plain};
 // The GIL keeps a thread from forking while another one has locked a mutex of this module.
 #[pymodule(gil_used = true)]
 fn _native(module: &Bound<'_, PyModule>) -> PyResult<()> {
-    convert::store_classes(module.py())?;
     module.add_class::<block::AsyncBlock>()?;
     module.add_class::<block::Block>()?;
     module.add_class::<block::Exit>()?;
@@ -46,6 +45,7 @@ fn _native(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_class::<service::Service>()?;
     module.add_class::<settings::Period>()?;
     module.add_function(wrap_pyfunction!(announce_metrics, module)?)?;
+    module.add_function(wrap_pyfunction!(convert::share_error, module)?)?;
     module.add_function(wrap_pyfunction!(set_log_level, module)?)?;
     module.add_function(wrap_pyfunction!(set_metrics_enabled, module)?)?;
     module.add_function(wrap_pyfunction!(service::unattended_services, module)?)?;

@@ -4,17 +4,21 @@ from __future__ import annotations
 
 from typing import Literal, TypeAlias, cast
 
+from ._native import share_error
+
 LossReason: TypeAlias = Literal[
     "expired", "paused", "gone", "taken", "max_hold", "released", "stopped"
 ]
 
 
+@share_error
 class Error(Exception):
     """The base of all errors of tenure."""
 
     __module__ = "tenure"
 
 
+@share_error
 class Busy(Error):
     """Another holder had the lock for the whole wait.
 
@@ -29,12 +33,14 @@ class Busy(Error):
     holder: str | None = None
 
 
+@share_error
 class Unavailable(Error):
     """Too few servers gave a usable answer, so the outcome is unknown."""
 
     __module__ = "tenure"
 
 
+@share_error
 class Lost(Error):
     """The lease has ended, so the work may have overlapped that of another holder.
 
@@ -59,6 +65,7 @@ class Lost(Error):
         return str(self.args[0])
 
 
+@share_error
 class Refused(Lost):
     """A `Lost` from ``read``, ``commit`` or ``fence``: that call has written nothing.
 
@@ -68,12 +75,14 @@ class Refused(Lost):
     __module__ = "tenure"
 
 
+@share_error
 class Invalid(Error, ValueError):
     """The call cannot succeed with this key, option or address."""
 
     __module__ = "tenure"
 
 
+@share_error
 class Closed(Error):
     """The client is closed."""
 

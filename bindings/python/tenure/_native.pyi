@@ -3,6 +3,7 @@ from typing import Any, Generic, TypeVar, final
 
 from typing_extensions import Self
 
+_E = TypeVar("_E", bound=Exception)
 _F = TypeVar("_F")
 _T_co = TypeVar("_T_co", covariant=True)
 _Record = dict[str, Any]
@@ -10,6 +11,7 @@ _Record = dict[str, Any]
 FENCE_TABLE: str
 VERSION: str
 
+def share_error(kind: type[_E]) -> type[_E]: ...
 def set_log_level(lowest: int) -> None: ...
 def absolute(addresses: str, password_file: str | None) -> str: ...
 def unattended_services() -> list[Service]: ...

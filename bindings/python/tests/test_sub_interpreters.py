@@ -73,3 +73,20 @@ def test_an_error_keeps_its_class_after_imports_have_ended(programs):
             sys.modules["__main__"].late = Late(guard)
 
     assert programs.run(program) == ["no imports", "released"]
+
+
+def test_a_second_import_shares_the_errors_of_the_first(programs):
+    def program(script):
+        exec(script, {})
+        first = {name: module for name, module in sys.modules.items() if name.startswith("tenure")}
+        for name in first:
+            del sys.modules[name]
+        exec(script, {})
+        second = sys.modules["tenure"]
+        assert second.Client is not tenure.Client
+        for name in ["Error", "Busy", "Unavailable", "Lost", "Refused", "Invalid", "Closed"]:
+            assert getattr(second, name) is getattr(tenure, name)
+        sys.modules.update(first)
+        exec(script, {})
+
+    assert programs.run(program, script_of(catch_each_kind, ())) == CAUGHT * 3
