@@ -205,6 +205,23 @@ impl JobRecord {
         self.period == 0 && matches!(self.state, JobState::Succeeded { .. })
     }
 
+    /// Whether this run has served the scheduled time `scheduled_us` of its own cron schedule, so
+    /// that the job must not run for that time. False for a run without a schedule.
+    ///
+    /// Versions of the time zone database can put one scheduled time an hour or two apart, so a
+    /// time before the recorded end of the period normally belongs to this run. The exception is
+    /// the next time, which an update has moved before that end. It is more than two hours after
+    /// this run's time, and nearer to the end.
+    #[must_use]
+    pub fn covers(&self, scheduled_us: u64) -> bool {
+        const MAX_SHIFT_US: u64 = 2 * 3_600 * 1_000_000;
+        let Some(calendar) = &self.calendar else { return false };
+        let after_run_us = scheduled_us.saturating_sub(self.period.saturating_mul(1_000_000));
+        let before_end_us = calendar.ends_us.saturating_sub(scheduled_us);
+        let is_next_time = after_run_us > MAX_SHIFT_US && before_end_us < after_run_us;
+        calendar.lasts_at(scheduled_us) && !is_next_time
+    }
+
     /// Whether this record replaces another one of the same job: it belongs to a later run, or to a
     /// later state of the same run.
     #[must_use]

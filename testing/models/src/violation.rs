@@ -61,6 +61,8 @@ pub enum Kind {
     Stuck,
     /// A job that runs once per period begins at most once in each, plus once for each retry.
     RanTwice,
+    /// A job begins for each scheduled time at which a host calls.
+    Skipped,
     /// No two attempts have the same number.
     SameNumber,
     /// An attempt that began after another had returned has a larger number.

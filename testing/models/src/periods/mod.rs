@@ -22,6 +22,8 @@ mod model;
 #[cfg(test)]
 mod quorum;
 mod state;
+#[cfg(test)]
+mod time_zones;
 
 pub use state::{PeriodsConfig, PeriodsFlaw};
 

@@ -112,14 +112,11 @@ impl<'a> Call<'a> {
     /// `periods` must have the same schedule as that run.
     fn number_by(&self, periods: &Period, last: Option<&JobRecord>) -> u64 {
         let number = periods.number_at(self.began_us);
-        // If this scheduled time lies within the period of the last run, use that period. Hosts
-        // with different versions of the time zone database may compute different times for the
-        // same day's run.
+        // Hosts with different versions of the time zone database may compute different times for
+        // the same day's run, so use the period of the last run if that has served this time.
         let scheduled_us = periods.scheduled_us(number).unwrap_or(u64::MAX);
         match last {
-            Some(last) if last.calendar.as_ref().is_some_and(|it| it.lasts_at(scheduled_us)) => {
-                last.period
-            }
+            Some(last) if last.covers(scheduled_us) => last.period,
             _ => number,
         }
     }
@@ -279,7 +276,11 @@ pub(super) fn withdrawn(start: &JobRecord, overridden: Option<&JobRecord>) -> Jo
     record.number = start.number;
     if overridden.is_none() {
         record.attempt -= 1;
-        record.state = JobState::Failed { took: Duration::ZERO, code: None };
+        record.state = WITHDRAWN;
     }
     record
 }
+
+/// The state in the record of a run that was withdrawn. A run that has failed is recorded with at
+/// least a millisecond.
+pub(super) const WITHDRAWN: JobState = JobState::Failed { took: Duration::ZERO, code: None };

@@ -1,9 +1,11 @@
-//! Hosts with a job's old and new schedule call side by side.
+//! Hosts with a job's old and new schedule, or with old and new rules for its time zone, call side
+//! by side.
 
 use std::{
     collections::BTreeSet,
     iter,
     ops::ControlFlow::Continue,
+    sync::Arc,
     time::{Duration, SystemTime},
 };
 
@@ -11,7 +13,7 @@ use proptest::{prelude::*, sample::select, test_runner::RngSeed};
 use tenure_core::{FencingToken, HolderLabel, JobRecord, JobState, LockKey, RecordName};
 use tenure_testkit::{scale, soak_seed};
 
-use super::call::Call;
+use super::{Schedule, call::Call};
 use crate::{Calendar, Period, engine::RecordRead, lock::period::unix_us};
 
 /// Their times are multiples of five minutes, and some are the same.
@@ -135,4 +137,72 @@ fn a_late_host_with_the_old_schedule_does_not_repeat_a_time_of_both() {
     // The period of that run has ended by now.
     job.call(&Period::cron(daily), midnight + Duration::from_secs(40));
     assert_eq!(job.runs, [midnight]);
+}
+
+/// Two versions of one time zone's rules, by which each time is an hour earlier in the first.
+const VERSIONS: [&str; 2] = ["+01:00", "UTC"];
+
+impl Job {
+    /// The record as a host with this version of the zone reads it, since the zone's name is the
+    /// same in all versions.
+    fn seen_in(&self, version: &str) -> Option<JobRecord> {
+        let mut record = JobRecord::read(self.stored.as_deref()?).unwrap();
+        Arc::make_mut(record.calendar.as_mut().unwrap()).zone = version.to_owned();
+        Some(record)
+    }
+
+    fn call_in(&mut self, version: &str, expression: &str, at: SystemTime) {
+        self.stored = self.seen_in(version).map(|record| record.to_bytes());
+        self.call(&Period::cron(Calendar::new(expression, version).unwrap()), at);
+    }
+}
+
+fn first_times(expression: &str, version: &str) -> Vec<SystemTime> {
+    let calendar = Calendar::new(expression, version).unwrap();
+    times_after(&calendar, time(FIRST_SECOND) + MINUTE * 30).take(6).collect()
+}
+
+#[test]
+fn an_update_of_the_time_zone_skips_no_run() {
+    for expression in ["0 3 1 * *", "0 3 * * *", "0 */6 * * *"] {
+        for [old, new] in [VERSIONS, [VERSIONS[1], VERSIONS[0]]] {
+            let mut job = Job::default();
+            let before = first_times(expression, old)[0];
+            job.call_in(old, expression, before);
+            let after = first_times(expression, new)[1];
+
+            let record = job.seen_in(new).unwrap();
+            let schedule_at = |now| {
+                Schedule::of_record(Some(&record), record.number, unix_us(now)).unwrap().unwrap()
+            };
+            assert_eq!(schedule_at(after - MINUTE).next, Some(after), "{expression}");
+            assert_eq!(schedule_at(after - MINUTE).missed, None, "{expression}");
+            let late = after + (first_times(expression, new)[2].duration_since(after).unwrap()) / 2;
+            assert_eq!(schedule_at(late).missed, Some(after), "{expression}");
+
+            job.call_in(new, expression, after);
+            assert_eq!(job.runs, [before, after], "{expression} from {old} to {new}");
+        }
+    }
+}
+
+#[test]
+fn hosts_with_two_versions_of_a_time_zone_run_each_time_once() {
+    for expression in ["0 */2 * * *", "0 9,11 * * *", "0 3 * * *", "0 3 1 * *"] {
+        let [early, late] = VERSIONS.map(|version| first_times(expression, version));
+        // Either host may be the first to call.
+        for skipped in [0, 1] {
+            let of_early = early.iter().map(|at| (*at, VERSIONS[0])).skip(skipped);
+            let mut calls: Vec<_> = of_early.collect();
+            calls.extend(late.iter().map(|at| (*at, VERSIONS[1])));
+            calls.sort_unstable();
+
+            let mut job = Job::default();
+            for (at, version) in calls {
+                job.call_in(version, expression, at);
+            }
+
+            assert_eq!(job.runs.len(), late.len(), "{expression}: {:?}", job.runs);
+        }
+    }
 }

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, SystemTime};
 
-use tenure_core::{FencingToken, JobRecord, RecordName, RecordedCalendar};
+use tenure_core::{FencingToken, JobRecord, RecordName};
 
 use crate::{
     Calendar,
@@ -53,16 +53,16 @@ impl Schedule {
         let Some(last) = scheduled.filter(|last| last.number >= last_run) else { return Ok(None) };
         let Some(recorded) = &last.calendar else { return Ok(None) };
         let calendar = Calendar::new(&recorded.expression, &recorded.zone)?;
-        Ok(Some(Self::new(calendar, last, recorded, now_us)))
+        Ok(Some(Self::new(calendar, last, now_us)))
     }
 
-    fn new(calendar: Calendar, last: &JobRecord, recorded: &RecordedCalendar, now_us: u64) -> Self {
+    fn new(calendar: Calendar, last: &JobRecord, now_us: u64) -> Self {
         let now = from_unix_us(now_us);
         let of_last_run = SystemTime::UNIX_EPOCH.checked_add(Duration::from_secs(last.period));
         // Whether no run has begun for a scheduled time: either the last run does not cover that
         // time, or it was for that time and was withdrawn (`attempt` is 0).
         let is_open = |time: &SystemTime| {
-            !recorded.lasts_at(unix_us(*time)) || (last.attempt == 0 && Some(*time) == of_last_run)
+            !last.covers(unix_us(*time)) || (last.attempt == 0 && Some(*time) == of_last_run)
         };
         // The last run may already cover the next scheduled time, if it began early or the clock
         // was set back since. In that case take the first time after the last run's.
