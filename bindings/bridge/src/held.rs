@@ -6,7 +6,10 @@ use std::{
     time::Duration,
 };
 
-use futures_util::future::{join_all, select_all};
+use futures_util::{
+    FutureExt as _,
+    future::{join_all, select_all},
+};
 use tenure::{
     Lease, LockGuard, LockSetGuard, data::Reply, error::ErrorKind, guarded, job::PeriodRun,
 };
@@ -185,6 +188,16 @@ impl Held {
     /// Releases the leases in the background.
     pub fn abandon(&self) {
         drop(locked(&self.guard).take());
+    }
+
+    /// Like `abandon`, for a hold that its caller has not received. A job's run is withdrawn, since
+    /// the job has not begun.
+    pub fn discard(&self) {
+        let guard = locked(&self.guard).take();
+        if let Some(Guard::Run(run)) = guard {
+            // The first poll sends the withdrawal, and the drop then releases the lock.
+            _ = run.withdraw().now_or_never();
+        }
     }
 
     /// Moves the guard into a new hold; `None` if the hold has ended.

@@ -90,6 +90,10 @@ impl Held {
         self.hold.abandon();
     }
 
+    fn discard(&self) {
+        self.hold.discard();
+    }
+
     fn record_cancelled_work(&self) {
         self.hold.leases().iter().for_each(Lease::record_cancelled_work);
     }

@@ -116,7 +116,7 @@ def undo(call: _native.Call[T], answer: tuple[object] | None) -> None:
     call.cancel()
     match answer:
         case [_native.Held() as held] | [{"held": _native.Held() as held}]:
-            held.abandon()
+            held.discard()
 
 
 def _time_left(limit: tuple[float, _native.Stopwatch] | None) -> float | None:

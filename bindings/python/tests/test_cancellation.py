@@ -214,3 +214,17 @@ if sys.version_info >= (3, 11):
                 server.delete(key)
         assert [type(error) for error in raised.value.exceptions] == [tenure.Lost]
         until(lambda: server.is_clean(other))
+
+
+async def test_a_job_that_is_cancelled_before_it_has_its_run_stays_due(proxy, rival, key):
+    period = tenure.Period.named("v1")
+    async with tenure.asyncio.Client(proxy.url, **OPTIONS) as client:
+        proxy.pause(only_with=b" started ")
+        call = asyncio.create_task(client.lock(key).once(period))
+        await eventually(lambda: b" started " in proxy.requests)
+        call.cancel()
+        with pytest.raises(asyncio.CancelledError):
+            await call
+        proxy.resume()
+        with rival.lock(key).once(period, wait=PATIENCE) as run:
+            assert run.attempt == 1

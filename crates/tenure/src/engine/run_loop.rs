@@ -78,6 +78,11 @@ impl<P: Protocol> RunLoop<P> {
 
     fn handle(self: &Rc<Self>, command: Command, permit: Permit) {
         self.context().calls.run_ready();
+        self.execute_in_order(command, permit);
+    }
+
+    /// Executes a command, now or after the records of jobs that it must follow.
+    fn execute_in_order(self: &Rc<Self>, command: Command, permit: Permit) {
         if self.recordings.is_empty() {
             self.execute(command, permit);
         } else if let Some((command, permit)) = self.recordings.admit(command, permit) {
@@ -255,7 +260,9 @@ impl<P: Protocol> RunLoop<P> {
         write: ops::WriteRecord,
     ) -> Result<Recorded, NodeErrors> {
         let execute_all = |commands: Vec<_>| {
-            commands.into_iter().for_each(|(command, permit)| self.execute(command, permit));
+            for (command, permit) in commands {
+                self.execute_in_order(command, permit);
+            }
         };
         let mut writing = pin!(self.write_record(write));
         let prompt = self.context().timers.timeout_at(clock::now() + LAST_TRY, &mut writing).await;
@@ -267,8 +274,8 @@ impl<P: Protocol> RunLoop<P> {
             }
         };
         let later = self.recordings.take_later(lease);
-        if let Some(release) = self.recordings.end(lease) {
-            self.execute(release, None);
+        for command in self.recordings.end(lease) {
+            self.execute_in_order(command, None);
         }
         execute_all(later);
         answer

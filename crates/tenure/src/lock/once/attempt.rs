@@ -128,7 +128,14 @@ impl Lock {
         };
         let record = call.start(&due, guard.fencing_token(), holder);
         let keep = call.periods_of(&due).keep_at(record.period, read.wall_us);
-        let not_begun = match self.insist_on_record(guard, call.name, &record, keep).await {
+        // If the start is not confirmed, or this future is dropped, the job will not run here. Some
+        // servers may have recorded the start anyway, so overwrite it with a withdrawal, which does
+        // not use up one of the job's attempts.
+        let withdrawal = withdrawn(&record, due.overridden.as_ref());
+        let on_cancel = self.write_when_dropped(guard, call.name, &withdrawal, keep);
+        let recorded = self.insist_on_record(guard, call.name, &record, keep).await;
+        on_cancel.disarm();
+        let not_begun = match recorded {
             Ok(Recorded::Written) => {
                 return Ok(Continue(Start { due, record, time: ServerTime::of(&read) }));
             }
@@ -136,10 +143,6 @@ impl Lock {
             Ok(Recorded::Other(holder)) => Ok(Break(Once::Running(Some(holder)))),
             Err(error) => Err(self.not_begun(FailedStep::RecordStart, error)),
         };
-        // The start was not confirmed, so the job will not run here. Some servers may have recorded
-        // it anyway, so overwrite it with a withdrawal, which does not use up one of the job's
-        // attempts.
-        let withdrawal = withdrawn(&record, due.overridden.as_ref());
         _ = self.write_record(guard, call.name, &withdrawal, keep).await;
         call.withdraw(withdrawal);
         not_begun

@@ -86,7 +86,9 @@ impl Lock {
     ///
     /// # Cancel safety
     ///
-    /// Dropping the future releases the lock. The job may count as failed in this period.
+    /// Dropping the future releases the lock, and uses up no attempt: a start that was already
+    /// recorded is withdrawn first. It counts as a failed attempt only if the lock is lost, or the
+    /// servers do not answer.
     ///
     /// # Examples
     ///

@@ -2,9 +2,12 @@
 
 use std::{ops::ControlFlow::Continue, time::Duration};
 
-use tenure_core::{RecordName, Wait};
+use tenure_core::{HolderLabel, RecordName, Wait};
 
-use super::{Once, PeriodRun, call::Call};
+use super::{
+    Once, PeriodRun,
+    call::{Call, WITHDRAWN},
+};
 use crate::{
     clock,
     engine::RecordRead,
@@ -28,6 +31,7 @@ impl Lock {
     ///
     /// A scheduled time that had passed before the call is left out, unless its run has failed and
     /// has a retry left. To catch up on it when the service starts, call [`Lock::once`] first.
+    /// A run that this instance has [withdrawn](PeriodRun::withdraw) is left to the others.
     ///
     /// # Errors
     ///
@@ -57,6 +61,7 @@ impl Lock {
     /// ```
     pub async fn next_run(&self, period: &Period) -> Result<PeriodRun, AcquireError> {
         let (key, name) = self.checked_job(period)?;
+        let label = self.checked_request()?.label;
         period.require_scheduled().map_err(|error| self.bad_input(error))?;
         // Ignore `Period::delayed_by`, since a caller's pause does not move the scheduled times.
         let period = &period.clone().delayed_by(Duration::ZERO);
@@ -66,7 +71,7 @@ impl Lock {
             let (latest, next) = self.intervals_around(period, now_us)?;
             let left = Duration::from_micros(next.scheduled_us.saturating_sub(now_us));
             let call = Call::new(&key, period, &name, latest.scheduled_us);
-            if latest.scheduled_us > seen_us || has_retry_left(&call, &read, latest) {
+            if latest.scheduled_us > seen_us || has_retry_left(&call, &read, latest, &label) {
                 let mut budget = WaitBudget::begin(Wait::Within(left));
                 match Box::pin(self.settle(call, read, &mut budget)).await {
                     Ok(Once::Due(run)) => return Ok(run),
@@ -101,13 +106,19 @@ impl Lock {
     }
 }
 
-/// Whether a run in this period has begun and may be tried again. Returns false after a withdrawn
-/// first attempt (`attempt` is 0). Otherwise the instance that withdrew would get the job again at
-/// once, instead of leaving it to those that are waiting.
-fn has_retry_left(call: &Call<'_>, read: &RecordRead, interval: Interval) -> bool {
-    let has_begun =
-        read.record.as_ref().is_some_and(|last| last.period == interval.number && last.attempt > 0);
-    has_begun && matches!(call.turn(read), Ok(Continue(_)))
+/// Whether a run in this period has begun, and the instance with this `label` may try it again.
+/// An instance that has withdrawn a retry may not, or it would get that retry again at once.
+fn has_retry_left(
+    call: &Call<'_>,
+    read: &RecordRead,
+    interval: Interval,
+    label: &HolderLabel,
+) -> bool {
+    let Some(last) = &read.record else { return false };
+    // After a withdrawn first attempt, `attempt` is 0.
+    let has_begun = last.period == interval.number && last.attempt > 0;
+    let has_withdrawn = last.state == WITHDRAWN && last.holder == *label;
+    has_begun && !has_withdrawn && matches!(call.turn(read), Ok(Continue(_)))
 }
 
 /// The longest sleep before the servers' time is read again, so that a change of their clocks is

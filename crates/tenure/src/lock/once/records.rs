@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use tenure_core::{JobRecord, RecordName, Recorded, Ttl};
+use tokio::sync::oneshot;
 
 use super::call::{Call, ServerTime};
 use crate::{
     clock,
-    engine::{AcquireKind, Command, ONE_ATTEMPT, RecordRead, ops},
+    engine::{AcquireKind, Command, Engine, NodesReply, ONE_ATTEMPT, RecordRead, ops},
     error::{AcquireError, ConfigError, FailedStep, InspectError, NoQuorum, NodeError, NodeErrors},
     guard::LockGuard,
     lock::{Lock, period::KEEP_RUN},
@@ -64,17 +65,21 @@ impl Lock {
         record: &JobRecord,
         keep: Ttl,
     ) -> Result<Recorded, InspectError> {
-        let write = ops::WriteRecord {
-            key: guard.key().clone(),
-            token: guard.token().clone(),
-            name: name.clone(),
-            record: record.clone(),
-            keep,
-            keep_last: Ttl::new(KEEP_RUN).map_or(keep, |least| keep.max(least)),
-        };
-        let write = Box::new(write);
-        let lease = guard.lease_id();
-        self.ask_nodes(guard.key(), |reply| Command::WriteRecord { lease, write, reply }).await
+        self.ask_nodes(guard.key(), |reply| write_command(guard, name, record, keep, reply)).await
+    }
+
+    /// Returns a value that writes a record in the background when it is dropped. Its lifetime is
+    /// the guard's, so the record precedes the release.
+    pub(super) fn write_when_dropped<'a>(
+        &'a self,
+        guard: &'a LockGuard,
+        name: &RecordName,
+        record: &JobRecord,
+        keep: Ttl,
+    ) -> WriteOnDrop<'a> {
+        let (reply, _unread) = oneshot::channel();
+        let command = write_command(guard, name, record, keep, reply);
+        WriteOnDrop { engine: &self.engine, command: Some(command) }
     }
 
     /// Takes the lock for a moment, to give the record of a run to the servers that lack it.
@@ -134,6 +139,45 @@ impl Lock {
         none.key = self.key().ok().cloned();
         AcquireError::NoQuorum(none)
     }
+}
+
+/// A record that is written if the future that owns this value is cancelled.
+pub(super) struct WriteOnDrop<'a> {
+    engine: &'a Engine,
+    command: Option<Command>,
+}
+
+impl WriteOnDrop<'_> {
+    /// Writes nothing after all.
+    pub(super) fn disarm(mut self) {
+        self.command = None;
+    }
+}
+
+impl Drop for WriteOnDrop<'_> {
+    fn drop(&mut self) {
+        if let Some(command) = self.command.take() {
+            self.engine.send(command);
+        }
+    }
+}
+
+fn write_command(
+    guard: &LockGuard,
+    name: &RecordName,
+    record: &JobRecord,
+    keep: Ttl,
+    reply: NodesReply<Recorded>,
+) -> Command {
+    let write = ops::WriteRecord {
+        key: guard.key().clone(),
+        token: guard.token().clone(),
+        name: name.clone(),
+        record: record.clone(),
+        keep,
+        keep_last: Ttl::new(KEEP_RUN).map_or(keep, |least| keep.max(least)),
+    };
+    Command::WriteRecord { lease: guard.lease_id(), write: Box::new(write), reply }
 }
 
 /// How long a caller retries writing a record: long enough for a restart or a failover.

@@ -144,7 +144,8 @@ impl PeriodRun {
     ///
     /// See [`PeriodRun::succeed`].
     pub async fn fail(self, code: Option<i32>) -> Result<(), ReleaseError> {
-        let took = self.took();
+        // The record has whole milliseconds, and zero would look like a withdrawal.
+        let took = self.took().max(Duration::from_millis(1));
         self.finish(JobState::Failed { took, code }).await
     }
 

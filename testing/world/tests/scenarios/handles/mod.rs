@@ -10,3 +10,4 @@ mod next_run;
 mod options;
 mod owners;
 mod sets;
+mod unreceived_runs;

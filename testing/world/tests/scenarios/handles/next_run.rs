@@ -120,3 +120,24 @@ fn a_waiter_stays_in_the_period_in_which_it_began() {
     assert!(matches!(world.finish(waiting), Ok(Once::Done(_))));
     assert_eq!(due(&world, &bob.lock("job"), &mornings()).scheduled(), Some(sunday()));
 }
+
+#[test]
+fn a_withdrawn_retry_is_left_to_other_instances() {
+    let world = World::new();
+    let server = server_at(&world, saturday());
+    let alice = world.client("alice", &server.url());
+    let bob = world.client("bob", &server.url());
+    let period = mornings().retries(1);
+    // A failure that takes no time and has no code is no withdrawal, so alice gets the retry.
+    world.finish(due(&world, &alice.lock("job"), &period).fail(None)).unwrap();
+    let retry = world.finish(next_run(&alice, period.clone())).unwrap();
+    assert_eq!(retry.scheduled(), Some(saturday()));
+
+    world.finish(retry.withdraw()).unwrap();
+
+    let again = next_run(&alice, period.clone());
+    world.throughout(secs(120), "alice waits for Sunday", || !again.is_finished());
+    let taken_over = world.finish(next_run(&bob, period)).unwrap();
+    assert_eq!(taken_over.scheduled(), Some(saturday()));
+    assert_eq!(taken_over.attempt(), 2);
+}
