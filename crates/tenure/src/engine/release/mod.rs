@@ -85,6 +85,16 @@ impl<R: Recipient> PendingRelease<R> {
         answer
     }
 
+    /// Whether something may still be left to release after this error.
+    fn is_worth_repeating_after(&self, error: &NodeError) -> bool {
+        use NodeErrorKind::{Busy, CannotSave, NoReplicas};
+        // A queue entry outlasts `until`, and can get the lock for as long as its connection lives.
+        // These refusals keep the connection open.
+        let keeps_entry = !self.release.cleanup.entries.is_empty()
+            && matches!(error.kind(), Busy | CannotSave | NoReplicas);
+        keeps_entry || may_pass(error) && clock::now() < self.until
+    }
+
     pub(super) fn link(&self) -> Rc<dyn Link> {
         Rc::clone(self.recipient.node()).link(Some(&self.release.key))
     }
@@ -166,7 +176,7 @@ impl Releases {
         loop {
             match &result {
                 Ok(Released { next: Next::More, .. }) if clock::now() < pending.until => {}
-                Err(error) if may_pass(error) && clock::now() < pending.until => {
+                Err(error) if pending.is_worth_repeating_after(error) => {
                     let _retrying = self.begin_retrying();
                     let pause = backoff.next_delay(random::jitter());
                     self.timers.sleep_until(clock::now() + pause).await;

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use tenure_world::{Route, Server, World, sleep};
+use tenure_world::{Route, Server, Trouble, World, sleep};
 
-use super::line::{AT_ONCE, GRANT_TTL, Line, MAX_PAUSE, hold};
-use crate::{ms, secs};
+use super::line::{AT_ONCE, GRANT_TTL, Line, MAX_PAUSE, QUEUE, hold, wait};
+use crate::{LONG, ms, secs};
 
 /// Reproduces: the server is unavailable for a second while callers wait. It returns with the lock
 /// free, and they never wake up.
@@ -98,4 +98,36 @@ fn a_parked_waiter_backs_off_when_its_connection_is_killed_repeatedly() {
     assert!((10..=26).contains(&killed), "{killed} connections in 2.5 s");
     world.finish(guard.release()).unwrap();
     line.next_within(MAX_PAUSE + AT_ONCE);
+}
+
+/// The waiter's connection stays, so a release would hand the lock to an entry that is left behind.
+/// The longer outage outlasts the waiter's TTL and any late request.
+#[test]
+fn a_wait_that_ends_while_writes_are_refused_leaves_the_queue_afterwards() {
+    for trouble in [Trouble::NoReplicas, Trouble::CannotSave] {
+        for outage in [ms(500), secs(80)] {
+            for is_reader in [false, true] {
+                let world = World::new();
+                world.note(&format!("** {trouble:?} for {outage:?}; a reader: {is_reader}"));
+                let server = world.server();
+                let [alice, bob] = ["alice", "bob"].map(|it| world.client(it, &server.url()));
+                let guard = hold(&world, &alice);
+                let lock = if is_reader { bob.rw_lock("k").read() } else { bob.lock("k") };
+                let waiting = wait(&bob, lock.ttl(secs(3)));
+                world.until("bob waits", || server.waiters("k").len() == 1);
+                world.advance(AT_ONCE);
+                // Other waiters would keep the queue alive like this.
+                server.cmd(&["PEXPIRE", QUEUE, &LONG.as_millis().to_string()]);
+
+                server.set_trouble(Some(trouble));
+                waiting.cancel();
+                world.advance(outage);
+                server.set_trouble(None);
+
+                world.within(secs(2), "bob has left", || server.waiters("k").is_empty());
+                world.finish(guard.release()).unwrap();
+                assert!(!server.exists("k"));
+            }
+        }
+    }
 }
