@@ -1,6 +1,11 @@
 //! What all connections of a node have in common.
 
-use std::{cell::Cell, rc::Rc};
+use std::{
+    cell::{Cell, RefCell},
+    collections::BTreeSet,
+    rc::Rc,
+    sync::Arc,
+};
 
 use super::credentials::CredentialThread;
 use crate::{clock::Timers, node::Sharding};
@@ -13,6 +18,8 @@ pub(super) struct NodeContext {
     /// Whether the node is a member of a quorum, and so must be a single server.
     pub(super) is_vote: bool,
     is_cluster: Cell<bool>,
+    /// The names of the servers that have answered on any connection.
+    answered: RefCell<BTreeSet<Arc<str>>>,
 }
 
 impl NodeContext {
@@ -23,7 +30,17 @@ impl NodeContext {
             sharding: Sharding::default(),
             is_vote,
             is_cluster: Cell::new(false),
+            answered: RefCell::default(),
         })
+    }
+
+    pub(super) fn record_answer(&self, server: &Arc<str>) {
+        self.answered.borrow_mut().insert(Arc::clone(server));
+    }
+
+    /// Whether this server has ever answered, which shows that its address is right about TLS.
+    pub(super) fn has_answered(&self, server: &str) -> bool {
+        self.answered.borrow().contains(server)
     }
 
     pub(super) fn is_cluster(&self) -> bool {

@@ -19,7 +19,7 @@ use super::{
     context::NodeContext,
     data::DataPool,
     directory::Directory,
-    link::{Link, LinkCommand, LinkEvent, Notice, OpenLink, Purpose},
+    link::{Link, LinkCommand, LinkEvent, Notice, OpenLink, Purpose, RETRY_PAUSE},
     request::{LinkId, Request},
     server::Server,
 };
@@ -351,11 +351,19 @@ impl node::Link for LinkHandle {
     }
 
     fn level(self: Rc<Self>, key: Option<LockKey>, limit: Duration) -> PendingLevel {
-        self.command(LinkCommand::Probe(key));
+        self.command(LinkCommand::Probe(key.clone()));
         let end = clock::now() + limit;
         Box::pin(async move {
-            let level = self.until_status(|link| link.facts().known_level());
-            self.context.timers.timeout_at(end, level).await
+            let mut known = pin!(self.until_status(|link| link.facts().known_level()));
+            loop {
+                let next_probe = end.min(clock::now() + RETRY_PAUSE);
+                let level = self.context.timers.timeout_at(next_probe, &mut known).await;
+                if level.is_some() || next_probe == end {
+                    return level;
+                }
+                // The probe may have met a transient error, or ended with its connection.
+                self.command(LinkCommand::Probe(key.clone()));
+            }
         })
     }
 

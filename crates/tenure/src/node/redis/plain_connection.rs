@@ -129,6 +129,7 @@ impl PlainConnection {
         while !handshake.is_over() {
             let error = match self.converse(mem::take(&mut out), 1, false).await {
                 Ok(replies) => {
+                    self.context.record_answer(&self.server.name);
                     replies.into_iter().for_each(|reply| handshake.handle(reply, &mut out));
                     handshake.refusal().cloned()
                 }

@@ -3,7 +3,7 @@
 //! Go has the same table in `go/internal/connect/oddities_test.go`, so add a new oddity to both.
 
 use std::{
-    io,
+    io::{self, Read as _, Write as _},
     net::{Shutdown, TcpStream},
     sync::{
         Arc,
@@ -151,6 +151,41 @@ fn the_client_limit_is_named_at_a_unix_socket() {
             assert_eq!(error.kind, Kind::TooManyClients, "{}", error.text);
         }
     }
+}
+
+/// A proxy that accepts plain text and TLS at one port closes plain connections while its server is
+/// away. The test for TLS then succeeds, but the address has shown that it needs none.
+#[test]
+fn an_outage_is_not_taken_for_tls_at_an_address_that_has_answered_without() {
+    const TLS_HANDSHAKE: u8 = 22;
+    const TLS_ALERT: [u8; 7] = [21, 3, 3, 0, 2, 2, 40];
+    let server = private().tcp().start();
+    let hang_ups = Arc::new(AtomicUsize::new(0));
+    let left = Arc::clone(&hang_ups);
+    let proxy = Relay::to(&ServerEndpoint::Tcp(server.port().unwrap()), move |connection| {
+        let mut first = [0];
+        connection.client.peek(&mut first)?;
+        if first == [TLS_HANDSHAKE] {
+            _ = (&connection.client).read(&mut [0; 1_024])?;
+            return (&connection.client).write_all(&TLS_ALERT);
+        }
+        if left.fetch_update(SeqCst, SeqCst, |left| left.checked_sub(1)).is_ok() {
+            return Ok(());
+        }
+        connection.forward(|_| true, |_| true)
+    });
+    let lock = connect(&format!("redis://127.0.0.1:{}", proxy.port())).lock("k").ttl(LONG);
+    let guard = lock.acquire_within(LIMIT).unwrap();
+
+    // A connection gives up after two hang-ups: one at `HELLO`, and one without it.
+    hang_ups.store(4, SeqCst);
+    guard.data().commit([cmd("INCR", "{k}:counter")]).unwrap();
+    guard.release().unwrap();
+
+    hang_ups.store(8, SeqCst);
+    server.cmd(&["CLIENT", "KILL", "TYPE", "normal"]);
+    lock.acquire_within(LIMIT).unwrap().release().unwrap();
+    assert_eq!(hang_ups.load(SeqCst), 0);
 }
 
 const HELLO: &[&str] = &["HELLO"];

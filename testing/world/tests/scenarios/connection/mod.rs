@@ -4,6 +4,7 @@
 
 mod advice;
 mod close;
+mod conclusions;
 mod frozen;
 mod hostile;
 mod late_answers;

@@ -127,6 +127,9 @@ impl Connection<'_> {
                 while let Some(message) =
                     self.socket.next_message().map_err(|error| open.protocol_error(error))?
                 {
+                    if !open.is_accepted() {
+                        self.link.context.record_answer(&self.link.server.name);
+                    }
                     open.handle_message(message)?;
                 }
                 open.check_not_refused()

@@ -3,7 +3,8 @@
 //!
 //! Permissions, memory and the server behind an address all change, so **a refusal is forgotten**
 //! after [`LIFETIME`], or after [`RETRY_PAUSE`] if the error was retryable. The refused features
-//! are tried again only with the link's next request or heartbeat, so an idle client sends nothing.
+//! are tried again only with the link's next request, probe or heartbeat, so an idle client sends
+//! nothing. A retryable error suspends a feature too, but leaves the server's level unknown.
 //!
 //! One fact is permanent, and is kept by the node in `Sharding`: that an address has shards.
 //! Forgetting it could send a batch to a server that does not have its locks.
@@ -46,6 +47,22 @@ impl Feature {
     }
 }
 
+/// How sure the link is that a feature is missing.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Evidence {
+    /// The server's answer shows whether it has the feature.
+    #[default]
+    Conclusive,
+    /// The trial has met a transient error, such as `BUSY`, which says nothing about the feature.
+    Inconclusive,
+}
+
+impl Evidence {
+    pub(super) fn of(error: &NodeError) -> Self {
+        if error.is_retryable() { Self::Inconclusive } else { Self::Conclusive }
+    }
+}
+
 /// The form in which a script is sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::node::redis) enum Form {
@@ -70,6 +87,9 @@ pub(in crate::node::redis) struct ServerFacts {
     notifications: Feature,
     /// Whether the server reports changes of keys by other clients (`CLIENT TRACKING`).
     tracking: Feature,
+    /// The evidence for the state of `notifications`, and for that of `tracking`.
+    of_notifications: Evidence,
+    of_tracking: Evidence,
     /// Whether the server refuses scripts that publish messages. A new connection does not reset
     /// this.
     refuses_messages: bool,
@@ -100,6 +120,8 @@ impl ServerFacts {
     pub(super) fn reset(&mut self) {
         self.notifications = Feature::Assumed;
         self.tracking = Feature::Assumed;
+        self.of_notifications = Evidence::Conclusive;
+        self.of_tracking = Evidence::Conclusive;
         self.refuses_batches = false;
         self.refused_form = None;
     }
@@ -144,6 +166,15 @@ impl ServerFacts {
         self.had_resp3 = true;
     }
 
+    /// What a connection without RESP3 shows about the server. A connection omits `HELLO` after two
+    /// hang-ups, but those were probably an outage if the server has spoken RESP3 before.
+    pub(super) fn evidence_of_resp2(&self) -> Evidence {
+        if self.had_resp3 && self.opening == Opening::Plain {
+            return Evidence::Inconclusive;
+        }
+        Evidence::Conclusive
+    }
+
     /// Whether to replace a RESP2 connection of this `age`, so that a new one can try RESP3 again.
     /// That is done only if an earlier connection to this server has used RESP3.
     pub(super) fn should_retry_resp3(&self, age: Duration) -> bool {
@@ -185,23 +216,32 @@ impl ServerFacts {
         }
     }
 
-    pub(super) fn set_notifications(&mut self, node: &str, feature: Feature) {
+    pub(super) fn set_notifications(&mut self, node: &str, feature: Feature, evidence: Evidence) {
         self.notifications = feature;
+        self.of_notifications = evidence;
         self.settle(node);
     }
 
-    pub(super) fn set_tracking(&mut self, node: &str, feature: Feature) {
+    pub(super) fn set_tracking(&mut self, node: &str, feature: Feature, evidence: Evidence) {
         self.tracking = feature;
+        self.of_tracking = evidence;
         self.settle(node);
     }
 
-    /// The server's feature level, once both notifications and key tracking have been tried.
+    /// The server's feature level, once both notifications and key tracking have been tried with
+    /// a conclusive result.
     pub(in crate::node::redis) fn known_level(&self) -> Option<Level> {
         self.are_known().then(|| self.assumed_level())
     }
 
     fn are_known(&self) -> bool {
-        self.notifications != Feature::Assumed && self.tracking != Feature::Assumed
+        self.notifications != Feature::Assumed
+            && self.tracking != Feature::Assumed
+            && self.is_conclusive()
+    }
+
+    fn is_conclusive(&self) -> bool {
+        self.of_notifications == Evidence::Conclusive && self.of_tracking == Evidence::Conclusive
     }
 
     fn assumed_level(&self) -> Level {
@@ -215,7 +255,7 @@ impl ServerFacts {
     /// Logs a feature level below A once, and again if it falls further.
     fn settle(&mut self, node: &str) {
         let level = self.assumed_level();
-        if level != Level::A && self.logged < Some(level) {
+        if level != Level::A && self.is_conclusive() && self.logged < Some(level) {
             self.logged = Some(level);
             event::level(node, level);
         }
@@ -306,7 +346,7 @@ pub(in crate::node::redis) const LIFETIME: Duration = Duration::from_secs(5);
 
 /// The pause before a feature is tried again after a retryable error. It is about the polling
 /// interval of a waiter without notifications.
-const RETRY_PAUSE: Duration = Duration::from_millis(250);
+pub(in crate::node::redis) const RETRY_PAUSE: Duration = Duration::from_millis(250);
 
 #[cfg(test)]
 mod tests {
@@ -315,12 +355,12 @@ mod tests {
     #[test]
     fn a_level_is_known_once_everything_was_tried() {
         let mut features = ServerFacts::default();
-        features.set_tracking("n", Feature::Unavailable);
+        features.set_tracking("n", Feature::Unavailable, Evidence::Conclusive);
         assert!(!features.are_known());
         assert_eq!(features.assumed_level(), Level::B);
-        features.set_notifications("n", Feature::Verified);
+        features.set_notifications("n", Feature::Verified, Evidence::Conclusive);
         assert_eq!(features.known_level(), Some(Level::B));
-        features.set_notifications("n", Feature::Unavailable);
+        features.set_notifications("n", Feature::Unavailable, Evidence::Conclusive);
         assert_eq!(features.known_level(), Some(Level::C));
         features.reset();
         assert!(!features.are_known());

@@ -8,6 +8,7 @@ use tenure_core::{Channel, Timestamp, script::Answer};
 use super::{
     Notice, OpenLink, SETTLED,
     channels::{ChannelMessage, Message, PubSubChannel, Subscriptions, check, read},
+    facts::Evidence,
 };
 use crate::{
     node::redis::{
@@ -33,6 +34,8 @@ pub(super) struct Listener {
     subscriptions: Subscriptions,
     /// Whether the reply to a new login is still to come.
     logs_in: bool,
+    /// What the end of this connection shows about the server, given the error that has ended it.
+    evidence: Evidence,
 }
 
 impl Listener {
@@ -45,6 +48,7 @@ impl Listener {
             subscribed: None,
             subscriptions: Subscriptions::default(),
             logs_in: false,
+            evidence: Evidence::Conclusive,
         }
     }
 
@@ -145,6 +149,7 @@ impl OpenLink<'_> {
             return match handshake.refusal() {
                 Some(refusal) => {
                     self.link.facts.record_error(self.now, refusal);
+                    listener.evidence = Evidence::of(refusal);
                     ControlFlow::Break(())
                 }
                 None => ControlFlow::Continue(()),
@@ -156,7 +161,9 @@ impl OpenLink<'_> {
             // previous login.
             _ if mem::take(&mut listener.logs_in) => return ControlFlow::Continue(()),
             Incoming::Error(error_text) => {
-                self.link.facts.record_error(self.now, &self.link.server.refusal(&error_text));
+                let refusal = self.link.server.refusal(&error_text);
+                self.link.facts.record_error(self.now, &refusal);
+                listener.evidence = Evidence::of(&refusal);
                 return ControlFlow::Break(());
             }
             _ => return ControlFlow::Break(()),
@@ -182,13 +189,13 @@ impl OpenLink<'_> {
     /// Handles the end of the second connection.
     pub(in crate::node::redis) fn end_listening(&mut self) {
         let listener = self.session.notifications.listener.take();
-        if listener.is_some_and(|listener| listener.has_lasted(self.now)) {
+        if listener.as_ref().is_some_and(|listener| listener.has_lasted(self.now)) {
             // The connection had worked, so have the next one subscribe to the same channels. Wake
             // the waiters, whose next request opens it.
             self.link.lock_channels.repeat();
             self.link.notify(Notice::MessagesLost);
         } else {
-            self.give_up_notifications();
+            self.give_up_notifications(listener.map(|it| it.evidence).unwrap_or_default());
         }
     }
 }

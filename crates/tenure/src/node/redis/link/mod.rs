@@ -57,7 +57,7 @@ use self::{
     tracking::{Tracking, TrackingCommand},
 };
 pub(super) use self::{
-    facts::{Form, LIFETIME},
+    facts::{Form, LIFETIME, RETRY_PAUSE},
     replication::needs_acknowledgement,
 };
 use super::{
@@ -681,7 +681,7 @@ impl<'a> OpenLink<'a> {
         {
             return;
         }
-        if !self.link.queue.is_empty() {
+        if !self.link.queue.is_empty() || self.link.probe.is_some() {
             self.retry_refused();
         }
         if self.link.purpose.is_acknowledged {
@@ -814,7 +814,7 @@ impl<'a> OpenLink<'a> {
             self.link.facts.record_resp3();
         } else {
             // The server reports changed keys by push messages, which need RESP3.
-            self.give_up_tracking();
+            self.give_up_tracking(self.link.facts.evidence_of_resp2());
         }
         if self.is_cluster() {
             self.link.emit(LinkEvent::ClusterFound);

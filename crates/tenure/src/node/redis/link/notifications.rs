@@ -21,7 +21,7 @@ use super::{
         ChannelMessage, Channels, Message, PubSubChannel, PubSubCommand, Subscriptions, VERIFY,
         VERIFY_ALL_MESSAGES, check, read,
     },
-    facts::Feature,
+    facts::{Evidence, Feature},
     in_flight::InFlight,
     listener::Listener,
 };
@@ -272,19 +272,22 @@ impl OpenLink<'_> {
         command: PubSubCommand,
         incoming: &Incoming,
     ) -> Result<(), NodeError> {
-        let is_of_slot =
-            matches!(incoming, Incoming::Error(error_text) if fault::is_of_slot(error_text));
-        if let Incoming::Error(error_text) = incoming
-            && !is_of_slot
-        {
-            self.link.facts.record_error(self.now, &self.link.server.refusal(error_text));
+        let is_of_slot = self.session.greeting.may_redirect()
+            && matches!(incoming, Incoming::Error(error_text) if fault::is_of_slot(error_text));
+        let mut evidence = Evidence::Conclusive;
+        if let Incoming::Error(error_text) = incoming {
+            let error = self.link.server.refusal(error_text);
+            evidence = Evidence::of(&error);
+            if !is_of_slot {
+                self.link.facts.record_error(self.now, &error);
+            }
         }
         match command {
             PubSubCommand::Subscribed(channel) => {
                 // Give up notifications, unless a cluster node has refused only the connection's
                 // own channel: a service may accept only the channels of slots.
                 if !self.is_cluster() || Channel::slot_of(channel.as_bytes()).is_some() {
-                    self.give_up_notifications();
+                    self.give_up_notifications(evidence);
                 }
             }
             // If the slot is not served here, drop its channel. After any other refusal of
@@ -305,7 +308,10 @@ impl OpenLink<'_> {
             // The test failed only because the slot is not served here, so ignore it. The next
             // waiter tests again.
             PubSubCommand::Proof(_) if is_of_slot => {}
-            PubSubCommand::Proof(channel) => self.handle_proof(channel.as_ref(), incoming),
+            PubSubCommand::Proof(channel) => match incoming {
+                Incoming::Reply(answer) => self.handle_proof(channel.as_ref(), answer),
+                _ => self.give_up_notifications(evidence),
+            },
             // If the subscription is refused, there are no notifications, and waiters poll.
             PubSubCommand::Listening(channel) => {
                 self.session.notifications.subscriptions.forget(&channel);
@@ -319,8 +325,7 @@ impl OpenLink<'_> {
 
     /// Handles the answer to the script that checks that messages arrive on `channel`. `None`
     /// stands for the second connection's channel.
-    fn handle_proof(&mut self, channel: Option<&Channel>, incoming: &Incoming) {
-        let Incoming::Reply(answer) = incoming else { return self.give_up_notifications() };
+    fn handle_proof(&mut self, channel: Option<&Channel>, answer: &Answer) {
         if self.link.facts.notifications() == Feature::Retrying {
             self.link.facts.regain_messages();
         }
@@ -339,7 +344,7 @@ impl OpenLink<'_> {
                 // acquisition check the server's role.
                 self.session.scripts.check_again();
             }
-            self.give_up_notifications();
+            self.give_up_notifications(Evidence::Conclusive);
         } else if pubsub.is_verified() {
             self.confirm_notifications();
         }
@@ -416,26 +421,33 @@ impl OpenLink<'_> {
                 .any(|it| it.is_mute(self.now, Duration::ZERO)),
         };
         if is_mute {
-            self.give_up_notifications();
+            self.give_up_notifications(Evidence::Conclusive);
         }
     }
 
     /// Records that notifications work, unless they are already marked as unavailable.
     fn confirm_notifications(&mut self) {
         if self.link.facts.notifications().is_untested() {
-            self.link.facts.set_notifications(&self.link.server.name, Feature::Verified);
-            self.link.notify(Notice::StatusChanged);
+            self.set_notifications(Feature::Verified, Evidence::Conclusive);
         }
     }
 
     /// Records that the server does not notify waiters. Until it does, they poll.
-    pub(super) fn give_up_notifications(&mut self) {
-        let was_usable = self.link.facts.notifications().is_usable();
-        self.link.facts.set_notifications(&self.link.server.name, Feature::Unavailable);
+    pub(super) fn give_up_notifications(&mut self, evidence: Evidence) {
         self.link.facts.record_refusal(self.now);
-        if was_usable {
-            self.link.notify(Notice::StatusChanged);
+        let before = self.link.facts.notifications();
+        // Only the first failure of a trial counts. After a refused subscription, the test that
+        // follows it fails too, whatever the server can do.
+        if before != Feature::Unavailable {
+            self.set_notifications(Feature::Unavailable, evidence);
+        }
+        if before.is_usable() {
             self.link.notify(Notice::MessagesLost);
         }
+    }
+
+    fn set_notifications(&mut self, feature: Feature, evidence: Evidence) {
+        self.link.facts.set_notifications(&self.link.server.name, feature, evidence);
+        self.link.notify(Notice::StatusChanged);
     }
 }

@@ -12,7 +12,7 @@ use tenure_core::{
 use super::{
     Expected, LinkEvent, NO_SCRIPT_REPLY, OpenLink,
     batches::Forming,
-    facts::{Form, ServerFacts},
+    facts::{Evidence, Form, ServerFacts},
 };
 use crate::{
     error::{NodeError, NodeErrorKind, Remedy},
@@ -196,7 +196,7 @@ impl OpenLink<'_> {
         // The service refuses scripts that publish messages. It does so before running them, so it
         // is safe to resend the variant that does not publish.
         if self.refuses_messages(&request, &error_text) && self.link.facts.lose_messages() {
-            self.give_up_notifications();
+            self.give_up_notifications(Evidence::Conclusive);
             self.send_again(request);
             return Ok(());
         }

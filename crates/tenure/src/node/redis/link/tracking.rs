@@ -12,7 +12,10 @@ use std::{collections::BTreeSet, iter, mem};
 
 use tenure_core::{LockKey, script::Answer, topology::Redirection, wire};
 
-use super::{Expected, LinkEvent, NO_VALUE, Notice, OpenLink, facts::Feature};
+use super::{
+    Expected, LinkEvent, NO_VALUE, Notice, OpenLink,
+    facts::{Evidence, Feature},
+};
 use crate::{
     error::{NodeError, Remedy},
     node::redis::{
@@ -115,7 +118,7 @@ impl OpenLink<'_> {
             *test = Test::NotNeeded;
         } else if is_last {
             *test = Test::Failed(mem::take(key));
-            self.give_up_tracking();
+            self.give_up_tracking(Evidence::Conclusive);
         }
     }
 
@@ -202,7 +205,7 @@ impl OpenLink<'_> {
             // passed after all, and tracking is used again.
             Test::Failed(own) if own == key => {
                 self.session.tracking.test = Test::Passed;
-                self.set_tracking(Feature::Verified);
+                self.set_tracking(Feature::Verified, Evidence::Conclusive);
                 self.link.notify(Notice::TrackingReset);
             }
             _ if self.is_renewing(key) => {}
@@ -228,8 +231,9 @@ impl OpenLink<'_> {
         incoming: Incoming,
     ) -> Result<(), NodeError> {
         let is_ok = matches!(&incoming, Incoming::Reply(Answer::Bytes(word)) if word == b"OK");
+        let has_keys = matches!(command, TrackingCommand::Read(_) | TrackingCommand::Count(_));
         if let Incoming::Error(error_text) = &incoming
-            && !fault::is_of_slot(error_text)
+            && !(has_keys && fault::is_of_slot(error_text))
             && !matches!(command, TrackingCommand::Test { .. })
         {
             self.session.tracking.is_incomplete = true;
@@ -237,9 +241,13 @@ impl OpenLink<'_> {
         }
         match (command, incoming) {
             (TrackingCommand::Test { is_last }, reply) => self.handle_test_reply(is_last, &reply),
-            (TrackingCommand::Enable | TrackingCommand::TrackNext, Incoming::Error(_)) => {
+            // After a refused `CLIENT TRACKING`, this error only says that tracking is off.
+            (TrackingCommand::TrackNext, Incoming::Error(_))
+                if !self.session.tracking.is_half_accepted
+                    && !self.link.facts.tracking().is_usable() => {}
+            (TrackingCommand::Enable | TrackingCommand::TrackNext, Incoming::Error(error_text)) => {
                 self.session.tracking.is_half_accepted = false;
-                self.give_up_tracking();
+                self.give_up_tracking(Evidence::of(&self.link.server.refusal(&error_text)));
             }
             (TrackingCommand::Read(key), Incoming::Error(error_text))
                 if fault::is_of_slot(&error_text) =>
@@ -259,7 +267,7 @@ impl OpenLink<'_> {
             (TrackingCommand::Enable, _) => self.session.tracking.is_half_accepted = true,
             (TrackingCommand::TrackNext, _) if self.session.tracking.is_half_accepted => {
                 self.session.tracking.is_half_accepted = false;
-                self.set_tracking(Feature::Verified);
+                self.set_tracking(Feature::Verified, Evidence::Conclusive);
                 if mem::take(&mut self.session.tracking.is_incomplete) {
                     self.link.notify(Notice::TrackingReset);
                 }
@@ -288,16 +296,16 @@ impl OpenLink<'_> {
     }
 
     /// Records that the server does not report changed keys. Holders and waiters then poll.
-    pub(super) fn give_up_tracking(&mut self) {
-        if !self.link.facts.tracking().is_usable() {
-            return;
+    pub(super) fn give_up_tracking(&mut self, evidence: Evidence) {
+        let was_usable = self.link.facts.tracking().is_usable();
+        self.set_tracking(Feature::Unavailable, evidence);
+        if was_usable {
+            self.link.notify(Notice::TrackingRefused);
         }
-        self.set_tracking(Feature::Unavailable);
-        self.link.notify(Notice::TrackingRefused);
     }
 
-    fn set_tracking(&mut self, feature: Feature) {
-        self.link.facts.set_tracking(&self.link.server.name, feature);
+    fn set_tracking(&mut self, feature: Feature, evidence: Evidence) {
+        self.link.facts.set_tracking(&self.link.server.name, feature, evidence);
         self.link.notify(Notice::StatusChanged);
     }
 }

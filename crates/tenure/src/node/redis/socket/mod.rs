@@ -31,7 +31,7 @@ use super::{
 use crate::{
     address::Endpoint,
     clock,
-    error::{NodeError, NodeErrorKind, is_shortage},
+    error::{NodeError, NodeErrorKind, Remedy, is_shortage},
     platform::CloseOnFork,
 };
 
@@ -78,7 +78,15 @@ impl Socket {
                 let chunk = vec![0; CHUNK].into();
                 Ok(Self { close_on_fork, stream, decoder, input: BytesMut::new(), chunk })
             }
-            Err(error) => Err(not_connected(server, history, error)),
+            Err(error) => {
+                let error = not_connected(server, history, error);
+                // A proxy that accepts plain text as well gives this impression whenever its
+                // handshake is slow.
+                if error.kind() == NodeErrorKind::NoTls && context.has_answered(&server.name) {
+                    return Err(error.remedied_by(Remedy::Wait));
+                }
+                Err(error)
+            }
         }
     }
 
@@ -119,7 +127,8 @@ impl Socket {
     }
 
     /// Returns the error for a server that has closed this connection at its first command:
-    /// `TlsRequired` if a probe shows that it expects TLS, or else `hang_up` itself.
+    /// `TlsRequired` if a probe shows that it expects TLS, or else `hang_up` itself. A server that
+    /// has answered before is not probed: a proxy may accept TLS as well, and hang up in an outage.
     pub(super) async fn explain_hang_up(
         &self,
         server: &Server,
@@ -128,6 +137,7 @@ impl Socket {
     ) -> NodeError {
         if let (Stream::Tcp(_), Endpoint::Tcp { host, port }) =
             (&self.stream, &server.address.place)
+            && !context.has_answered(&server.name)
             && probe::expects_tls(host, *port, &context.timers).await
         {
             return server.error(NodeErrorKind::TlsRequired);
