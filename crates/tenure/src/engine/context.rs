@@ -5,8 +5,8 @@ use std::{io, rc::Rc};
 use tokio::sync::Notify;
 
 use super::{
-    command::Command, contact::Contact, count::OpenCount, inbox::WeakInbox,
-    local_queue::LocalQueues, release::Releases,
+    command::Command, contact::Contact, count::OpenCount, endless_holds::EndlessHolds,
+    inbox::WeakInbox, local_queue::LocalQueues, release::Releases,
 };
 use crate::{clock::Timers, runtime::calls::Calls};
 
@@ -20,6 +20,7 @@ pub(super) struct EngineContext {
     pub(super) releases: Releases,
     pub(super) local_queues: Rc<LocalQueues>,
     pub(super) contact: Contact,
+    pub(super) endless_holds: EndlessHolds,
     /// Where a dropped guard sends its release.
     pub(super) inbox: WeakInbox<Command>,
     /// Acquisitions in progress.
@@ -39,6 +40,7 @@ impl EngineContext {
             releases,
             local_queues: Rc::default(),
             contact: Contact::default(),
+            endless_holds: EndlessHolds::default(),
             inbox,
             acquiring: Rc::default(),
             closing: Notify::new(),

@@ -36,6 +36,7 @@ mod contact;
 mod context;
 mod count;
 mod due_times;
+mod endless_holds;
 mod exit;
 mod flow;
 mod inbox;

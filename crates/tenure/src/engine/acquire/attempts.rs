@@ -33,7 +33,7 @@ pub(in crate::engine) async fn until_settled<P: Acquiring>(
 ) -> Result<Acquired, AcquireError> {
     let request = caller.request;
     let contact = &protocol.context().contact;
-    let mut progress = Progress::begin(request, contact, caller.began());
+    let mut progress = Progress::begin(request, protocol.context(), caller.began());
     if let Some(result) = caller.pass_gate(&mut progress).await {
         return result;
     }

@@ -93,3 +93,21 @@ fn a_holder_without_a_ttl_is_waited_for_and_left_alone() {
     server.cmd(&["DEL", "k"]);
     line.is_served_in_order();
 }
+
+#[test]
+fn a_key_without_a_ttl_is_logged_once_a_minute() {
+    let world = World::new();
+    let server = world.server();
+    let alice = world.client("alice", &server.url());
+    let warnings_after_tries = |keys: &[&str]| {
+        for key in keys {
+            server.cmd(&["SET", key, "theirs"]);
+            assert!(world.finish(alice.lock(key).try_acquire()).unwrap().is_none());
+        }
+        world.logs().iter().filter(|it| it.message.contains("without a TTL")).count()
+    };
+
+    assert_eq!(warnings_after_tries(&["a", "a", "b", "a"]), 2);
+    world.advance(secs(60));
+    assert_eq!(warnings_after_tries(&["a", "a"]), 3);
+}
