@@ -5,6 +5,7 @@
 mod state;
 
 use std::{
+    any::Any,
     collections::{BTreeMap, HashMap},
     fmt,
     future::poll_fn,
@@ -27,7 +28,7 @@ use tokio::sync::{mpsc, oneshot};
 use self::state::{Answer, Batch, Order, OrderNumber, State};
 use crate::{
     Lease, Lock,
-    error::{BatchError, BoxError, ConfigError, ErrorKind, RunError, WorkError},
+    error::{BatchError, BoxError, ConfigError, ErrorKind, LockFunctionPanic, RunError, WorkError},
 };
 
 /// The default of `max_size`, which is the same in the clients of all languages.
@@ -147,9 +148,11 @@ impl<K: Clone + Eq + Hash, V, R> Batcher<K, V, R> {
         }
         let mut deadline = (self.deadline)();
         let mut last_error: Option<BatchError> = None;
+        let mut first_number = None;
         loop {
             let (reply, answer) = oneshot::channel();
             let seat = self.join(key.clone(), Order { id: id.to_owned(), value: order, reply })?;
+            let has_older_batch = seat.joined < *first_number.get_or_insert(seat.order);
             let (answer, is_late) = match select(&mut deadline, answer).await {
                 Either::Right((answer, _)) => (answer, false),
                 Either::Left(((), answer)) => {
@@ -166,10 +169,11 @@ impl<K: Clone + Eq + Hash, V, R> Batcher<K, V, R> {
             let may_rejoin = match error.kind() {
                 Some(ErrorKind::Busy) => true,
                 // The batch may be older than this call and time out first, so join another batch.
-                // But give up after two `Unavailable` errors in a row: the lock then fails without
-                // waiting, so more tries would spin.
+                // But give up at a second `Unavailable` in a row, unless it comes from an older
+                // batch too: the lock then fails without waiting, so more tries would spin.
                 Some(ErrorKind::Unavailable) => {
-                    last_error.and_then(|last| last.kind()) != Some(ErrorKind::Unavailable)
+                    has_older_batch
+                        || last_error.and_then(|last| last.kind()) != Some(ErrorKind::Unavailable)
                 }
                 _ => false,
             };
@@ -186,13 +190,13 @@ impl<K: Clone + Eq + Hash, V, R> Batcher<K, V, R> {
         if !state.has_worker {
             return Err(BatchError::NoWorker);
         }
-        let (number, has_begun_batch) = state.join(key, order);
+        let (number, batch) = state.join(key, order);
         drop(state);
-        if has_begun_batch {
+        if batch == number {
             // If the channel is full, a wake-up of the worker is pending already.
             _ = self.wake.try_send(());
         }
-        Ok(Seat { state: &self.state, order: number })
+        Ok(Seat { state: &self.state, order: number, joined: batch })
     }
 }
 
@@ -217,6 +221,8 @@ impl<K, V, R> fmt::Debug for Batcher<K, V, R> {
 struct Seat<'a, K: Eq + Hash, V, R> {
     state: &'a Mutex<State<K, V, R>>,
     order: OrderNumber,
+    /// The batch that the order has joined. Numbers grow, so an older batch has a smaller one.
+    joined: OrderNumber,
 }
 
 impl<K: Eq + Hash, V, R> Seat<'_, K, V, R> {
@@ -296,7 +302,9 @@ impl<K: Clone + Eq + Hash, V, R> Worker<K, V, R> {
         // work's output after an unconfirmed release.
         let mut results = HashMap::new();
         let hold = async {
-            let lock = lock_of(&key).max_wait(self.wait);
+            let lock = catch_unwind(AssertUnwindSafe(|| lock_of(&key)))
+                .map_err(|panic| WorkError::Failed(LockFunctionPanic(described(&*panic)).into()))?
+                .max_wait(self.wait);
             let ran = lock.run_fallible(|lease| async {
                 let mut orders = Vec::new();
                 for order in self.fill_and_seal(number) {
@@ -361,13 +369,17 @@ async fn caught(batch: impl Future<Output = Result<(), WorkError>>) -> Result<()
     let mut batch = pin!(batch);
     poll_fn(|cx| {
         catch_unwind(AssertUnwindSafe(|| batch.as_mut().poll(cx))).unwrap_or_else(|panic| {
-            let text = panic.downcast_ref::<String>().map(String::as_str);
-            let text = text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or_default();
-            let message = format!("it panicked with {}", Shown::quoted(text.as_bytes()));
-            Poll::Ready(Err(WorkError::Failed(message.into())))
+            Poll::Ready(Err(WorkError::Failed(format!("it {}", described(&*panic)).into())))
         })
     })
     .await
+}
+
+/// Describes a panic, as the end of a sentence about its function.
+fn described(panic: &(dyn Any + Send)) -> String {
+    let text = panic.downcast_ref::<String>().map(String::as_str);
+    let text = text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or_default();
+    format!("panicked with {}", Shown::quoted(text.as_bytes()))
 }
 
 fn invalid(setting: &'static str, value: impl fmt::Debug, bound: &'static str) -> ConfigError {

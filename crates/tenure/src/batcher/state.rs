@@ -65,8 +65,8 @@ impl<K, V, R> State<K, V, R> {
 
 impl<K: Eq + Hash, V, R> State<K, V, R> {
     /// Adds an order to the key's last waiting batch, or to a new batch if that one is full.
-    /// Returns the order's number, and whether its batch is new.
-    pub(super) fn join(&mut self, key: K, order: Order<V, R>) -> (OrderNumber, bool)
+    /// Returns the order's number, and that of its batch. They are equal if the batch is new.
+    pub(super) fn join(&mut self, key: K, order: Order<V, R>) -> (OrderNumber, OrderNumber)
     where
         K: Clone,
     {
@@ -76,13 +76,13 @@ impl<K: Eq + Hash, V, R> State<K, V, R> {
             && self.batches.get(&last).is_some_and(|batch| batch.waiting.len() < self.max_size)
         {
             self.seat(last, number, order);
-            return (number, false);
+            return (number, last);
         }
         self.open.entry(key.clone()).or_default().insert(number);
         let batch = Batch { key, waiting: BTreeMap::new(), callers: 0, abort: None };
         self.batches.insert(number, batch);
         self.seat(number, number, order);
-        (number, true)
+        (number, number)
     }
 
     /// Takes a caller out of its batch. Returns its order if that was still waiting, and the batch

@@ -1,6 +1,6 @@
 //! Why an order has no result.
 
-use std::sync::Arc;
+use std::{fmt, sync::Arc};
 
 use super::{AcquireError, ConfigError, WorkError};
 
@@ -39,8 +39,8 @@ pub enum BatchError {
     )]
     NoWorker,
     /// The work failed, the lease was lost, or one of the batcher's functions panicked. The order
-    /// may have been stored.
-    #[error("the batch failed, and the order may have been stored: {0:?}; {REPEAT}")]
+    /// may have been stored, unless the message says that it was not run.
+    #[error(fmt = show_work)]
     Work(Arc<WorkError>),
     /// The work returned no result for this ID, or the worker was dropped after it had taken the
     /// order. The order may have been stored.
@@ -49,6 +49,20 @@ pub enum BatchError {
          batcher's worker was dropped; {REPEAT}"
     )]
     NoResult,
+}
+
+/// The panic of the function that returns a batch's lock. No work has begun then.
+#[derive(Debug, thiserror::Error)]
+#[error("the function that returns its lock {0}")]
+pub(crate) struct LockFunctionPanic(pub(crate) String);
+
+fn show_work(error: &WorkError, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    match error {
+        WorkError::Failed(cause) if cause.is::<LockFunctionPanic>() => {
+            write!(f, "the order was not run, since {cause}")
+        }
+        _ => write!(f, "the batch failed, and the order may have been stored: {error:?}; {REPEAT}"),
+    }
 }
 
 const REPEAT: &str = "repeat the order with the same ID";

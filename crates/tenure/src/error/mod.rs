@@ -43,6 +43,7 @@ pub(crate) use crate::platform::is_shortage;
 pub(crate) use acquire::FailedStep;
 pub use acquire::{AcquireError, NoQuorum};
 pub use batch::BatchError;
+pub(crate) use batch::LockFunctionPanic;
 pub use category::ErrorKind;
 pub use config::ConfigError;
 pub use guard::GuardError;

@@ -375,6 +375,39 @@ fn an_outage_is_not_called_busy() {
     }
 }
 
+/// The second batch fails first, and its latecomer moves to a vacant seat in the first. Each batch
+/// has a server of its own, so that the story can choose that order.
+#[test]
+fn a_latecomer_keeps_its_wait_if_two_older_batches_end_out_of_order() {
+    let world = World::new();
+    let servers = [(); 3].map(|()| world.server());
+    let clients = servers.each_ref().map(|server| world.client("alice", &server.url()));
+    let [first, second, _] = &servers;
+    let _rivals = [first, second].map(|server| rival(&world, &server.url()));
+    let locks = RefCell::new(clients.each_ref().map(|client| client.lock("k")).into_iter());
+    let lock_of = move |(): &()| locks.borrow_mut().next().unwrap();
+    let (sales, worker) = Batcher::pair(lock_of, echo, LONG, Some(2), sleep).unwrap();
+    let _worker = world.start(worker);
+    let [leaving, staying, leaving_too, late] = ["a", "b", "c", "d"].map(|id| {
+        let sales = sales.clone();
+        let call = world.start(async move { sales.submit((), id, ()).await });
+        world.advance(MOMENT);
+        call
+    });
+    leaving.cancel();
+    leaving_too.cancel();
+
+    for server in [second, first] {
+        server.deny("eval");
+        server.deny("evalsha");
+        server.kill_clients();
+        world.advance(secs(1));
+    }
+
+    assert_eq!(world.finish(late).unwrap(), "d");
+    assert_eq!(world.finish(staying).unwrap(), "b");
+}
+
 #[test]
 fn a_repeated_id_waits_for_the_next_batch() {
     let world = World::new();
@@ -450,9 +483,12 @@ fn every_caller_is_answered_after_a_panic_or_a_missing_result() {
     for call in [shop.order("a", Step::Panic), shop.order("b", Step::Nothing)] {
         let error = world.finish(call).unwrap_err();
         assert!(error.kind().is_none() && error.to_string().contains("out of paper"), "{error}");
+        assert!(error.to_string().contains("may have been stored"), "{error}");
     }
     let error = world.finish(shop.sales.submit("panic", "a", Step::Nothing)).unwrap_err();
     assert!(error.to_string().contains("no such lock"), "{error}");
+    assert!(matches!(error, BatchError::Work(_)), "{error}");
+    assert!(error.to_string().starts_with("the order was not run"), "{error}");
 
     let omitted = shop.order("c", Step::Omit);
     assert_eq!(world.finish(shop.order("d", Step::Nothing)).unwrap(), "d");
