@@ -207,7 +207,8 @@ impl fmt::Display for Holder {
             Self::Tenure(label) if label.encoded().is_empty() => f.write_str("(no label)"),
             Self::Tenure(label) => label.fmt(f),
             Self::Foreign(value) => {
-                write!(f, "another library's value {}", Shown::quoted(value).at_most(MAX_OF_VALUE))
+                let whose = if self.may_be_lock() { "another library's" } else { "the" };
+                write!(f, "{whose} value {}", Shown::quoted(value).at_most(MAX_OF_VALUE))
             }
             Self::ForeignType(name) => {
                 write!(f, "a value of type {}", Shown::new(name.as_bytes()).at_most(MAX_OF_TYPE))

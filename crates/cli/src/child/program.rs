@@ -1,12 +1,6 @@
 //! Finds the program of a command, and explains why it does not start.
 
-use std::{
-    env,
-    ffi::OsStr,
-    io,
-    os::unix::ffi::OsStrExt as _,
-    path::{Path, PathBuf},
-};
+use std::{env, ffi::OsStr, io, os::unix::ffi::OsStrExt as _, path::PathBuf};
 
 use rustix::{
     fs::{Access, access},
@@ -40,8 +34,16 @@ pub(crate) fn check(program: &OsStr) -> io::Result<()> {
 /// The failure of a program that did not start. It tells a missing file from one that cannot be
 /// executed, and from a lack of system resources.
 pub(crate) fn cannot_run(program: &OsStr, error: &io::Error) -> Failure {
-    let program = failure::quoted(program.as_bytes());
-    Failure::new(exit_code(error), format!("cannot run {program}: {error}"))
+    let shown = failure::quoted(program.as_bytes());
+    let failure = Failure::new(exit_code(error), format!("cannot run {shown}: {error}"));
+    // The system reports a missing interpreter like a missing program.
+    if error.kind() == io::ErrorKind::NotFound && exists(program) {
+        return failure.hint(
+            "the file exists, so check its #! line: the interpreter is missing, or the line ends \
+             with a carriage return, as in a file from Windows",
+        );
+    }
+    failure
 }
 
 /// Like [`cannot_run`], but advises `-c` if the program is really shell code. The message then has
@@ -50,9 +52,15 @@ pub(crate) fn cannot_run_without_shell(program: &OsStr, error: &io::Error) -> Fa
     let Some(first_word) = first_word_of_shell_code(program) else {
         return cannot_run(program, error);
     };
-    let first_word = failure::quoted(first_word);
-    let what = format!("cannot run a program whose name begins with {first_word}: {error}");
-    Failure::new(exit_code(error), what)
+    let shown = failure::quoted(first_word);
+    let what = format!("cannot run a program whose name begins with {shown}: {error}");
+    let failure = Failure::new(exit_code(error), what);
+    // A space may also be part of a path, as in `/opt/my app/run`.
+    let is_cut_path = first_word.contains(&b'/') && !exists(OsStr::from_bytes(first_word));
+    if is_cut_path && !program.as_bytes().iter().any(is_operator) {
+        return failure;
+    }
+    failure
         .hint("the command runs without a shell, so use -c, as in KEY -c 'NAME=1 first | second'")
 }
 
@@ -66,26 +74,25 @@ fn exit_code(error: &io::Error) -> u8 {
 /// The first word of an assignment or a command line, without an assigned value. `None` if
 /// `program` names a file, or looks like the name of one.
 fn first_word_of_shell_code(program: &OsStr) -> Option<&[u8]> {
-    let places = places_of(program).unwrap_or_default();
-    if places.iter().any(|place| place.exists()) {
+    if exists(program) {
         return None;
     }
     let text = program.as_bytes();
-    let is_operator = |byte: &u8| b"|&;<>".contains(byte);
     let word = text.split(|byte| byte.is_ascii_whitespace() || is_operator(byte)).next()?;
     let name = word.split_inclusive(|byte| *byte == b'=').next().unwrap_or_default();
     if name.ends_with(b"=") && !name.contains(&b'/') {
         return Some(name);
     }
-    if text.iter().any(is_operator) {
-        return Some(word);
-    }
-    // A space may also be part of a path, as in `/opt/my app/run`.
-    let is_cut_path = word.contains(&b'/') && !Path::new(OsStr::from_bytes(word)).is_file();
-    if word == text || is_cut_path {
-        return None;
-    }
-    Some(word)
+    (word != text).then_some(word)
+}
+
+fn is_operator(byte: &u8) -> bool {
+    b"|&;<>".contains(byte)
+}
+
+/// Whether there is a file at any path at which the system looks for the program.
+fn exists(program: &OsStr) -> bool {
+    places_of(program).unwrap_or_default().iter().any(|place| place.exists())
 }
 
 /// Returns the paths at which the system looks for a program, or `None` if `PATH` is unset and the

@@ -193,7 +193,7 @@ fn hold(
     };
     record.lost(&key, &reason);
     on_lost::run(wanted, &grants, &reason, events);
-    let failure = lost(&key, &reason, failure.as_ref());
+    let failure = lost(&key, &reason, failure.as_ref(), wanted.max_hold);
     if !is_own && matches!(reason, LossReason::Gone | LossReason::Taken { .. }) {
         return Err(failure.hint("with --reentrant, the outer hold must last until this run ends"));
     }
@@ -365,9 +365,19 @@ fn supervise(
     Ok(ended)
 }
 
-fn lost(key: &LockKey, reason: &LossReason, failure: Option<&RenewalFailure>) -> Failure {
+fn lost(
+    key: &LockKey,
+    reason: &LossReason,
+    failure: Option<&RenewalFailure>,
+    max_hold: Option<Duration>,
+) -> Failure {
     let key = failure::quoted(key.as_bytes());
     let mut what = format!("lost the lock {key} while the command ran: {reason}");
+    if *reason == LossReason::MaxHold
+        && let Some(max_hold) = max_hold
+    {
+        _ = write!(what, ", its --max-hold of {max_hold:?}");
+    }
     let failure = if *reason == LossReason::Expired { failure } else { None };
     if let Some(failure) = failure {
         _ = write!(what, "; {failure}");

@@ -81,7 +81,7 @@ fn max_hold_ends_the_command_and_frees_the_lock() {
         "lost the lock",
         &key,
         "longest time",
-        "--max-hold",
+        "its --max-hold of 2s",
     ]);
     eventually(PATIENCE, "the lock is free again", || is_free(shared(), &key));
 }

@@ -68,7 +68,6 @@ fn other_programs_that_cannot_run_are_named_in_full_without_the_advice() {
     fs::set_permissions(&without_interpreter, fs::Permissions::from_mode(0o700)).unwrap();
     for (program, exit_code) in [
         ("no-such-program", 127),
-        ("/nonexistent/my app/run", 127),
         ("./day=1/run", 127),
         (not_executable.to_str().unwrap(), 126),
         (without_interpreter.to_str().unwrap(), 127),
@@ -78,8 +77,26 @@ fn other_programs_that_cannot_run_are_named_in_full_without_the_advice() {
             assert!(!ran.stderr.contains(ADVICE), "{ran:?}");
         }
     }
+    let run = Tenure::to("run").server(shared()).args([&key(), "--"]);
+    run.args([without_interpreter.to_str().unwrap()]).run().code(127).mentions(&["#! line"]);
+    let run = Tenure::to("run").server(shared()).args([&key(), "--", "no-such-program"]);
+    assert!(!run.run().code(127).stderr.contains("#!"));
     // This call has `-c` already.
     let run = Tenure::to("run").server(shared()).args(["--shell", "sh -e", "-c", "true", &key()]);
     let ran = run.run().code(127).mentions(&["cannot run \"sh -e\""]);
     assert!(!ran.stderr.contains(ADVICE), "{ran:?}");
+}
+
+/// The rest may be part of the path, so the advice might be wrong, or an argument with a secret.
+#[test]
+fn a_missing_path_is_shown_up_to_its_first_space_without_the_advice() {
+    for program in ["/nonexistent/my hunter2/run", "/nonexistent/my -phunter2"] {
+        for call in calls() {
+            let ran = call.args(["--", program]).run().code(127);
+            let ran = ran.mentions(&["whose name begins with \"/nonexistent/my\": "]);
+            assert!(!ran.stderr.contains(ADVICE), "{ran:?}");
+            assert!(!ran.stdout.contains("hunter2"), "{ran:?}");
+            assert!(!ran.stderr.contains("hunter2"), "{ran:?}");
+        }
+    }
 }

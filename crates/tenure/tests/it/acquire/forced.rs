@@ -9,9 +9,9 @@ const DATA: [(&str, &[&str]); 6] = [
     ("a value of type hash", &["HSET", "KEY", "a", "1"]),
     ("a value of type list", &["RPUSH", "KEY", "a"]),
     ("a value of type zset", &["ZADD", "KEY", "1", "a"]),
-    ("{\\\"user\\\":1}", &["SET", "KEY", "{\"user\":1}", "EX", "600"]),
+    ("the value \"{\\\"user\\\":1}", &["SET", "KEY", "{\"user\":1}", "EX", "600"]),
     ("<xml/>", &["SET", "KEY", "<xml/>"]),
-    ("another library's value \"\"", &["SET", "KEY", ""]),
+    ("the value \"\"", &["SET", "KEY", ""]),
 ];
 
 #[test]
