@@ -68,6 +68,20 @@ func TestOtherUndosEndOnceTheKeyMustHaveExpired(t *testing.T) {
 	}
 }
 
+// Otherwise a shard that refuses writes for long would collect undos until the client begins no more attempts anywhere.
+func TestTheUndoOfARefusedJoinEndsOnceTheKeyMustHaveExpired(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		u := w.joiner()
+		w.pretend(answering("evalsha", wire.Refusal("NOREPLICAS Not enough good replicas to write.")))
+		_, err := u.lock.Acquire(w.deadline(time.Second))
+		w.mentions(err, "NOREPLICAS")
+		time.Sleep(longOutage)
+		w.check(u.count(wire.ReleaseScript) > 2, "the undo was not repeated")
+		w.ok(u.Close())
+		w.pretend(nil)
+	})
+}
+
 func TestCloseEndsAnUndoThatIsNeverAnswered(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		w.hold(w.user().lock)
