@@ -50,6 +50,9 @@ pub(crate) enum Command {
     ReadRecord { read: ops::ReadRecord, since: Option<Ttl>, reply: NodesReply<RecordRead> },
     /// Write the record of a job.
     WriteRecord { lease: LeaseId, write: Box<ops::WriteRecord>, reply: NodesReply<Recorded> },
+    /// Replace the record of a job's start, whose caller was cancelled, by its withdrawal. That
+    /// start may still be on its way.
+    WithdrawStart { lease: LeaseId, write: Box<ops::WriteRecord> },
     /// Ask each node whether it would grant locks with TTLs up to `max_ttl`, and in particular the
     /// lock `key`, if given. With a `trial` token, also acquire and release that lock at each node.
     Report {

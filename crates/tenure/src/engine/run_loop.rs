@@ -78,11 +78,6 @@ impl<P: Protocol> RunLoop<P> {
 
     fn handle(self: &Rc<Self>, command: Command, permit: Permit) {
         self.context().calls.run_ready();
-        self.execute_in_order(command, permit);
-    }
-
-    /// Executes a command, now or after the records of jobs that it must follow.
-    fn execute_in_order(self: &Rc<Self>, command: Command, permit: Permit) {
         if self.recordings.is_empty() {
             self.execute(command, permit);
         } else if let Some((command, permit)) = self.recordings.admit(command, permit) {
@@ -121,8 +116,12 @@ impl<P: Protocol> RunLoop<P> {
                 self.pass_on(reply, permit, protocol.read_record(read, since));
             }
             Command::WriteRecord { lease, write, reply } => {
-                self.recordings.begin(lease, write.key.clone(), &self.context().releases);
+                self.recordings.begin(lease, write.key.clone(), false, &self.context().releases);
                 self.pass_on(reply, permit, Rc::clone(self).record(lease, *write));
+            }
+            Command::WithdrawStart { lease, write } => {
+                self.recordings.begin(lease, write.key.clone(), true, &self.context().releases);
+                self.context().calls.spawn(Rc::clone(self).withdraw_start(lease, *write));
             }
             Command::Report { key, max_ttl, trial, awaits_all, reply } => {
                 self.pass_on_reports(
@@ -231,8 +230,10 @@ impl<P: Protocol> RunLoop<P> {
         // A caller may have stopped waiting just when it got the lock, so its release was queued
         // after `Close`. The record of a job that has just ended may be queued there too.
         while let Some((command, permit)) = commands.try_recv() {
-            if let Command::Release { .. } | Command::Detach { .. } | Command::WriteRecord { .. } =
-                command
+            if let Command::Release { .. }
+            | Command::Detach { .. }
+            | Command::WriteRecord { .. }
+            | Command::WithdrawStart { .. } = command
             {
                 self.handle(command, permit);
             }
@@ -251,39 +252,67 @@ impl<P: Protocol> RunLoop<P> {
         unanswered
     }
 
-    /// Writes a job's record, and then executes the commands that have waited for it. If the write
-    /// takes longer than `LAST_TRY`, only the release keeps waiting. The other commands go ahead,
-    /// since they have time limits.
+    /// Writes a job's record, and then executes the commands that have waited for it, unless a
+    /// withdrawal has taken over.
     async fn record(
         self: Rc<Self>,
         lease: LeaseId,
         write: ops::WriteRecord,
     ) -> Result<Recorded, NodeErrors> {
-        let execute_all = |commands: Vec<_>| {
-            for (command, permit) in commands {
-                self.execute_in_order(command, permit);
-            }
-        };
-        let mut writing = pin!(self.write_record(write));
-        let prompt = self.context().timers.timeout_at(clock::now() + LAST_TRY, &mut writing).await;
-        let answer = match prompt {
-            Some(answer) => answer,
-            None => {
-                execute_all(self.recordings.take_later(lease));
-                writing.await
-            }
-        };
-        let later = self.recordings.take_later(lease);
-        for command in self.recordings.end(lease) {
-            self.execute_in_order(command, None);
+        let is_withdrawn = || self.recordings.is_withdrawn(lease);
+        let answer = self.while_recording(lease, self.write_record(write, is_withdrawn)).await;
+        if !is_withdrawn() {
+            self.end_recording(lease);
         }
-        execute_all(later);
         answer
     }
 
+    /// Writes the withdrawal of a start, and then executes the commands that have waited for it.
+    async fn withdraw_start(self: Rc<Self>, lease: LeaseId, write: ops::WriteRecord) {
+        let end = clock::now() + WITHDRAWAL_LIMIT;
+        let writing = self.context().timers.timeout_at(end, self.write_record(write, || false));
+        // After a failure, the start counts as a failed attempt.
+        _ = self.while_recording(lease, writing).await;
+        self.end_recording(lease);
+    }
+
+    /// Awaits the writing of a record. If that takes longer than `LAST_TRY`, only the release keeps
+    /// waiting. The other commands go ahead, since they have time limits.
+    async fn while_recording<T>(
+        self: &Rc<Self>,
+        lease: LeaseId,
+        writing: impl Future<Output = T>,
+    ) -> T {
+        let mut writing = pin!(writing);
+        let prompt = self.context().timers.timeout_at(clock::now() + LAST_TRY, &mut writing).await;
+        if let Some(answer) = prompt {
+            return answer;
+        }
+        self.execute_all(self.recordings.take_later(lease));
+        writing.await
+    }
+
+    fn end_recording(self: &Rc<Self>, lease: LeaseId) {
+        let later = self.recordings.take_later(lease);
+        if let Some(release) = self.recordings.end(lease) {
+            self.execute(release, None);
+        }
+        self.execute_all(later);
+    }
+
+    fn execute_all(self: &Rc<Self>, commands: Vec<(Command, Permit)>) {
+        for (command, permit) in commands {
+            self.execute(command, permit);
+        }
+    }
+
     /// Writes a record. Repeats the request while a server restarts: without the record, a job that
-    /// succeeded would run again.
-    async fn write_record(&self, write: ops::WriteRecord) -> Result<Recorded, NodeErrors> {
+    /// succeeded would run again. It is not repeated once it `is_withdrawn`.
+    async fn write_record(
+        &self,
+        write: ops::WriteRecord,
+        is_withdrawn: impl Fn() -> bool,
+    ) -> Result<Recorded, NodeErrors> {
         let end = clock::now() + MAX_LIMIT;
         loop {
             let answer = self.protocol.write_record(write.clone()).await;
@@ -292,6 +321,9 @@ impl<P: Protocol> RunLoop<P> {
                 return answer;
             }
             self.context().timers.sleep_until(clock::now() + RECORD_PAUSE).await;
+            if is_withdrawn() {
+                return answer;
+            }
         }
     }
 
@@ -328,3 +360,7 @@ impl<P: Protocol> RunLoop<P> {
 
 /// The pause between two requests to write a job's record.
 const RECORD_PAUSE: Duration = Duration::from_millis(50);
+
+/// How long a release waits for the withdrawal of a start. It is half of the time for which closing
+/// the client waits, so that the release is still sent if the server's replies are delayed.
+const WITHDRAWAL_LIMIT: Duration = Duration::from_secs(1);

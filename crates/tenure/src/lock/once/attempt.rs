@@ -132,7 +132,7 @@ impl Lock {
         // servers may have recorded the start anyway, so overwrite it with a withdrawal, which does
         // not use up one of the job's attempts.
         let withdrawal = withdrawn(&record, due.overridden.as_ref());
-        let on_cancel = self.write_when_dropped(guard, call.name, &withdrawal, keep);
+        let on_cancel = self.withdraw_when_dropped(guard, call.name, &withdrawal, keep);
         let recorded = self.insist_on_record(guard, call.name, &record, keep).await;
         on_cancel.disarm();
         let not_begun = match recorded {

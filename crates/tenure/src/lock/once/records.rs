@@ -3,12 +3,11 @@
 use std::time::Duration;
 
 use tenure_core::{JobRecord, RecordName, Recorded, Ttl};
-use tokio::sync::oneshot;
 
 use super::call::{Call, ServerTime};
 use crate::{
     clock,
-    engine::{AcquireKind, Command, Engine, NodesReply, ONE_ATTEMPT, RecordRead, ops},
+    engine::{AcquireKind, Command, Engine, ONE_ATTEMPT, RecordRead, ops},
     error::{AcquireError, ConfigError, FailedStep, InspectError, NoQuorum, NodeError, NodeErrors},
     guard::LockGuard,
     lock::{Lock, period::KEEP_RUN},
@@ -65,21 +64,23 @@ impl Lock {
         record: &JobRecord,
         keep: Ttl,
     ) -> Result<Recorded, InspectError> {
-        self.ask_nodes(guard.key(), |reply| write_command(guard, name, record, keep, reply)).await
+        let write = write_of(guard, name, record, keep);
+        let lease = guard.lease_id();
+        self.ask_nodes(guard.key(), |reply| Command::WriteRecord { lease, write, reply }).await
     }
 
-    /// Returns a value that writes a record in the background when it is dropped. Its lifetime is
-    /// the guard's, so the record precedes the release.
-    pub(super) fn write_when_dropped<'a>(
+    /// Returns a value that writes the withdrawal of a start in the background when it is dropped.
+    /// Its lifetime is the guard's, so the withdrawal precedes the release.
+    pub(super) fn withdraw_when_dropped<'a>(
         &'a self,
         guard: &'a LockGuard,
         name: &RecordName,
         record: &JobRecord,
         keep: Ttl,
-    ) -> WriteOnDrop<'a> {
-        let (reply, _unread) = oneshot::channel();
-        let command = write_command(guard, name, record, keep, reply);
-        WriteOnDrop { engine: &self.engine, command: Some(command) }
+    ) -> WithdrawOnDrop<'a> {
+        let write = write_of(guard, name, record, keep);
+        let command = Command::WithdrawStart { lease: guard.lease_id(), write };
+        WithdrawOnDrop { engine: &self.engine, command: Some(command) }
     }
 
     /// Takes the lock for a moment, to give the record of a run to the servers that lack it.
@@ -141,20 +142,20 @@ impl Lock {
     }
 }
 
-/// A record that is written if the future that owns this value is cancelled.
-pub(super) struct WriteOnDrop<'a> {
+/// The withdrawal of a start, which is written if the future that owns this value is cancelled.
+pub(super) struct WithdrawOnDrop<'a> {
     engine: &'a Engine,
     command: Option<Command>,
 }
 
-impl WriteOnDrop<'_> {
+impl WithdrawOnDrop<'_> {
     /// Writes nothing after all.
     pub(super) fn disarm(mut self) {
         self.command = None;
     }
 }
 
-impl Drop for WriteOnDrop<'_> {
+impl Drop for WithdrawOnDrop<'_> {
     fn drop(&mut self) {
         if let Some(command) = self.command.take() {
             self.engine.send(command);
@@ -162,22 +163,20 @@ impl Drop for WriteOnDrop<'_> {
     }
 }
 
-fn write_command(
+fn write_of(
     guard: &LockGuard,
     name: &RecordName,
     record: &JobRecord,
     keep: Ttl,
-    reply: NodesReply<Recorded>,
-) -> Command {
-    let write = ops::WriteRecord {
+) -> Box<ops::WriteRecord> {
+    Box::new(ops::WriteRecord {
         key: guard.key().clone(),
         token: guard.token().clone(),
         name: name.clone(),
         record: record.clone(),
         keep,
         keep_last: Ttl::new(KEEP_RUN).map_or(keep, |least| keep.max(least)),
-    };
-    Command::WriteRecord { lease: guard.lease_id(), write: Box::new(write), reply }
+    })
 }
 
 /// How long a caller retries writing a record: long enough for a restart or a failover.

@@ -132,6 +132,22 @@ fn closing_the_client_waits_for_a_withdrawal() {
     assert_eq!(due(&world, &bob.lock("job"), &today()).attempt(), 1);
 }
 
+/// The process exits once its client is closed, so the release must have been sent by then.
+#[test]
+fn a_withdrawal_without_a_reply_does_not_keep_the_lock_beyond_the_close() {
+    let world = World::new();
+    let server = world.server();
+    let alice = world.client("alice", &server.url());
+    let bob = world.client("bob", &server.url());
+    let call = call_until_started(&world, &server, &alice);
+
+    call.cancel();
+    world.finish(tenure::Client::clone(&alice).close()).unwrap_err();
+    alice.kill();
+
+    assert_eq!(due(&world, &bob.lock("job"), &today()).attempt(), 1);
+}
+
 #[test]
 fn a_run_that_is_dropped_after_its_caller_has_received_it_has_failed() {
     let world = World::new();
