@@ -183,7 +183,9 @@ fn an_outage_is_not_taken_for_tls_at_an_address_that_has_answered_without() {
     guard.release().unwrap();
 
     hang_ups.store(8, SeqCst);
-    server.cmd(&["CLIENT", "KILL", "TYPE", "normal"]);
+    for kind in ["normal", "pubsub"] {
+        server.cmd(&["CLIENT", "KILL", "TYPE", kind]);
+    }
     lock.acquire_within(LIMIT).unwrap().release().unwrap();
     assert_eq!(hang_ups.load(SeqCst), 0);
 }
@@ -223,6 +225,9 @@ impl Oddity {
             matches!(self.source, Source::Proxy(commands, _) if commands == EVALSHA);
         if is_of_scripts && (is_of_directory || connection == Connection::List) {
             return Some("it sends no scripts");
+        }
+        if connection == Connection::Data && matches!(self.expected, Fails(Kind::TlsRequired)) {
+            return Some("the lock's address has answered without TLS, so a hang-up is an outage");
         }
         if is_of_directory && self.setting == Setting::Database {
             return Some("it selects no database");

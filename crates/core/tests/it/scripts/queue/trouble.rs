@@ -228,6 +228,7 @@ fn a_waiter_cannot_leave_while_all_writes_are_refused() {
     let permit = |token: &Token| wire::share_token(token, Share::new(1, 1).unwrap());
     for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
+        let _listeners = Listeners::start(&node.server);
         for (holder, waiter) in [(theirs(), ours()), (permit(&theirs()), permit(&ours()))] {
             let mut take = acquire(60_000);
             let mut leave = release();
