@@ -158,8 +158,13 @@ const PYTHON_TESTS: Paths = &["bindings/python/tests/", "mypy.ini", "ruff.toml"]
 const NODE_TESTS: Paths = &["bindings/node/test/"];
 const GO_TESTS: Paths = &["testing/go/", "examples/shop/"];
 const BENCH: Paths = &["testing/bench/"];
-const CASES: Paths =
-    &["testing/overload/", "testing/quorum/", "testing/replies/", "testing/topology/"];
+const CASES: Paths = &[
+    "testing/jobs/",
+    "testing/overload/",
+    "testing/quorum/",
+    "testing/replies/",
+    "testing/topology/",
+];
 const DRIVERS: Paths = &["testing/drivers/", "!testing/drivers/README.md"];
 const FROZEN: Paths = &["testing/system/frozen/"];
 const MODELS: Paths = &["testing/models/"];

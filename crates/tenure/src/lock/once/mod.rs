@@ -11,6 +11,9 @@ mod records;
 mod run;
 #[cfg(feature = "cron")]
 mod schedule;
+#[cfg(test)]
+#[cfg(feature = "cron")]
+mod shared_tests;
 
 use std::time::Duration;
 

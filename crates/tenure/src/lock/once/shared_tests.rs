@@ -1,0 +1,193 @@
+//! Runs the cases for calendars and records that Go runs too. `testing/jobs/README.md` explains
+//! their lines.
+
+use std::{
+    fs,
+    ops::ControlFlow::{Break, Continue},
+    path::Path,
+    time::Duration,
+};
+
+use tenure_core::{FencingToken, HolderLabel, JobRecord, LockKey, RecordedCalendar};
+
+use super::{
+    Once, PastRun,
+    call::{Call, withdrawn},
+};
+use crate::{
+    Calendar, Period,
+    engine::RecordRead,
+    error::{AcquireError, ConfigError},
+};
+
+#[test]
+fn calendars_pass_the_cases_that_both_clients_share() {
+    let mut period = Period::named("unset");
+    check_lines("calendars.txt", |word, text| match word {
+        "refused" => compare(&calendar(text).is_err(), &true),
+        "schedule" => {
+            period = Period::cron(calendar(text).unwrap());
+            None
+        }
+        "tolerance" => {
+            period = period.clone().tolerance(seconds(text));
+            None
+        }
+        "recorded" => {
+            let number = period.number_at(time_us("2024-01-01T00:00:00Z"));
+            let recorded = period.recorded_calendar(number).unwrap();
+            compare(&format!("{} {}", recorded.zone, recorded.expression).as_str(), &text)
+        }
+        "at" => {
+            let (at, expected) = text.split_once(" => ").unwrap();
+            let (scheduled, ends) = expected.split_once(' ').unwrap();
+            let number = period.number_at(time_us(at));
+            let ends_us = period.recorded_calendar(number).unwrap().ends_us;
+            let found = (period.scheduled_us(number).unwrap(), ends_us);
+            compare(&found, &(time_us(scheduled), time_us(ends)))
+        }
+        "equals" | "differs" => {
+            let (zone, expression) = text.split_once(' ').unwrap();
+            let mut record = JobRecord::started(FencingToken::MAX, 0, 1, HolderLabel::default());
+            record.calendar = Some(RecordedCalendar::new(expression, zone, 0).into());
+            compare(&period.other_schedule_of(&record).is_none(), &(word == "equals"))
+        }
+        _ => panic!("unknown word: {word}"),
+    });
+}
+
+#[test]
+fn calls_pass_the_cases_that_both_clients_share() {
+    let mut period = Period::named("unset");
+    let mut record = None;
+    let mut turn = Turn::Refused;
+    check_lines("records.txt", |word, text| {
+        match word {
+            "case" => record = None,
+            "record" => record = Some(JobRecord::read(stored(text).as_bytes()).unwrap()),
+            "cron" => period = Period::cron(calendar(text).unwrap()),
+            "every" => period = Period::every(seconds(text)),
+            "name" => period = Period::named(text),
+            "retries" => period = period.clone().retries(text.parse().unwrap()),
+            "force" => period = period.clone().force(),
+            "tolerance" => period = period.clone().tolerance(seconds(text)),
+            "keep" => period = period.clone().keep(seconds(text)),
+            "was" => period = period.clone().was(calendar(text).unwrap()),
+            "stored as" => {
+                let name = period.record_name().unwrap();
+                return compare(&format!("{name:?}"), &format!("RecordName({text:?})"));
+            }
+            "unreadable" => return compare(&JobRecord::read(stored(text).as_bytes()), &None),
+            "call" => {
+                let (at, expected) = text.split_once(" => ").unwrap();
+                turn = Turn::of(&period, record.clone(), time_us(at));
+                return compare(&turn.name(), &expected);
+            }
+            _ => return turn.check(word, text),
+        }
+        None
+    });
+}
+
+/// What a call that holds the lock has decided.
+#[derive(Debug)]
+enum Turn {
+    Due { start: JobRecord, withdrawal: JobRecord, keep: Duration },
+    Done(PastRun),
+    Failed(PastRun),
+    Refused,
+}
+
+impl Turn {
+    fn of(period: &Period, record: Option<JobRecord>, wall_us: u64) -> Self {
+        let key = LockKey::new("job").unwrap();
+        let name = period.record_name().unwrap();
+        let call = Call::new(&key, period, &name, wall_us);
+        let read = RecordRead { record, wall_us, is_missing_somewhere: false, doubt: None };
+        match call.turn(&read) {
+            Ok(Continue(due)) => {
+                let fencing_token = FencingToken::new(900).unwrap();
+                let start = call.start(&due, fencing_token, HolderLabel::new("me").unwrap());
+                let withdrawal = withdrawn(&start, due.overridden.as_ref());
+                let keep = call.periods_of(&due).keep_at(start.period, wall_us).get();
+                Self::Due { start, withdrawal, keep }
+            }
+            Ok(Break(Once::Done(run))) => Self::Done(run),
+            Ok(Break(Once::Failed(run))) => Self::Failed(run),
+            Err(AcquireError::OtherCalendar { .. }) => Self::Refused,
+            other => panic!("unexpected turn: {other:?}"),
+        }
+    }
+
+    const fn name(&self) -> &'static str {
+        match self {
+            Self::Due { .. } => "due",
+            Self::Done(_) => "done",
+            Self::Failed(_) => "failed",
+            Self::Refused => "refused",
+        }
+    }
+
+    fn check(&self, word: &str, text: &str) -> Option<String> {
+        match (word, self) {
+            ("start", Self::Due { start: record, .. })
+            | ("withdrawal", Self::Due { withdrawal: record, .. }) => {
+                compare(&record.to_string(), &stored(text))
+            }
+            ("expires in", Self::Due { keep, .. }) => compare(keep, &seconds(text)),
+            ("due again in", Self::Done(run) | Self::Failed(run)) => {
+                compare(&run.due_again_in, &(text != "none").then(|| seconds(text)))
+            }
+            ("off schedule", Self::Done(run) | Self::Failed(run)) => {
+                compare(&run.off_schedule.is_some(), &(text == "yes"))
+            }
+            _ => Some(format!("this line does not apply to {self:?}")),
+        }
+    }
+}
+
+/// Passes the word and the text of each line to `check`, which describes a mismatch. Fails with all
+/// of the file's mismatches.
+fn check_lines(file: &str, mut check: impl FnMut(&str, &str) -> Option<String>) {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../testing/jobs").join(file);
+    let cases = fs::read_to_string(path).unwrap();
+    assert!(cases.contains(" => "), "no case was found");
+    let mut mismatches = Vec::new();
+    for (number, line) in (1..).zip(cases.lines()) {
+        if line.is_empty() || line.starts_with('#') {
+            continue;
+        }
+        let (word, text) = line.split_once(": ").unwrap();
+        if let Some(mismatch) = check(word, text) {
+            mismatches.push(format!("{file}:{number}: {line}\n    {mismatch}"));
+        }
+    }
+    assert!(mismatches.is_empty(), "{}", mismatches.join("\n"));
+}
+
+fn compare<T: PartialEq + std::fmt::Debug>(found: &T, expected: &T) -> Option<String> {
+    (found != expected).then(|| format!("found {found:?}, expected {expected:?}"))
+}
+
+fn calendar(schedule: &str) -> Result<Calendar, ConfigError> {
+    let (zone, expression) = schedule.split_once(' ').unwrap();
+    Calendar::new(expression, zone)
+}
+
+fn seconds(text: &str) -> Duration {
+    Duration::from_secs(text.parse().unwrap())
+}
+
+fn time_us(text: &str) -> u64 {
+    text.parse::<jiff::Timestamp>().unwrap().as_microsecond().try_into().unwrap()
+}
+
+/// Returns a record as it is stored, with numbers in place of its times.
+fn stored(record: &str) -> String {
+    let words = record.split(' ').enumerate().map(|(place, word)| match place {
+        1 if word.contains('T') => (time_us(word) / 1_000_000).to_string(),
+        7 if word.contains('T') => time_us(word).to_string(),
+        _ => word.to_owned(),
+    });
+    words.collect::<Vec<_>>().join(" ")
+}
