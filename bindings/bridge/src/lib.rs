@@ -26,10 +26,12 @@ mod lock;
 mod log;
 pub mod metrics;
 mod options;
+mod period;
 mod process;
 mod records;
 mod service;
 mod terms;
+pub mod ticks;
 mod value;
 
 pub use self::{
@@ -43,6 +45,7 @@ pub use self::{
     lock::{Lock, LockSet, Mode, Observer},
     log::{Entry, Log},
     options::{Setting, with_option},
+    period::{Period, PeriodSetting},
     process::locked,
     service::{Provider, Service},
     terms::Terms,

@@ -132,6 +132,15 @@ impl Lock {
         }))
     }
 
+    /// Waits for a term in the election at this key, also through an outage.
+    pub fn campaign(&self, value: String) -> Result<Call<Value>, Failure> {
+        let engine = self.client.engine()?;
+        let election = self.client_of(&engine).election(&self.key);
+        Ok(Call::new(&Arc::clone(&engine), async move {
+            Ok(Held::of_lock(engine, election.campaign_through_outages(&value).await?).into())
+        }))
+    }
+
     /// The leader of the election at this key.
     pub fn leader(&self) -> Result<Call<Value>, Failure> {
         let engine = self.client.engine()?;

@@ -116,7 +116,7 @@ impl Lock {
 
     fn once(&self, period: &Period, wait: Option<f64>) -> Result<Call> {
         let wait = wait.map_or(Ok(Duration::MAX), |seconds| duration("wait", seconds))?;
-        Ok(Call(self.0.once(period.period.clone(), wait)?))
+        Ok(Call(self.0.once(period.0.period.clone(), wait)?))
     }
 
     fn last_run(&self) -> Result<Call> {

@@ -4,11 +4,8 @@ use pyo3::{
     prelude::*,
     types::{PyBool, PyDict, PyString},
 };
-use tenure::{
-    LockOptions,
-    job::{self, Calendar},
-};
-use tenure_bridge::{Failure, Setting, with_option};
+use tenure::{LockOptions, job::Calendar};
+use tenure_bridge::{self as bridge, Failure, PeriodSetting, Setting, with_option};
 
 use crate::{
     convert::Result,
@@ -42,50 +39,40 @@ pub(crate) fn lock_options(given: &Bound<'_, PyDict>) -> Result<LockOptions> {
 }
 
 #[pyclass(frozen, module = "tenure._native")]
-pub(crate) struct Period {
-    pub(crate) period: job::Period,
-    calendar: Option<Calendar>,
-}
+pub(crate) struct Period(pub(crate) bridge::Period);
 
 #[pymethods]
 impl Period {
     #[staticmethod]
     fn every(length: f64) -> Result<Self> {
-        Ok(Self { period: job::Period::every(duration("length", length)?), calendar: None })
+        Ok(Self(bridge::Period::every(duration("length", length)?)))
     }
 
     #[staticmethod]
     fn named(name: String) -> Self {
-        Self { period: job::Period::named(name), calendar: None }
+        Self(bridge::Period::named(name))
     }
 
     #[staticmethod]
     fn cron(expression: &str, zone: &str) -> Result<Self> {
         let calendar = Calendar::new(expression, zone).map_err(Failure::from)?;
-        Ok(Self { period: job::Period::cron(calendar.clone()), calendar: Some(calendar) })
+        Ok(Self(bridge::Period::cron(calendar)))
     }
 
     fn with_options(&self, given: &Bound<'_, PyDict>) -> Result<Self> {
-        let mut period = self.period.clone();
+        let mut period = self.0.clone();
         for (name, value) in given {
             let name: &str = name.extract()?;
-            let time = || Result::Ok(duration(name, value.extract()?)?);
-            period = match name {
-                "keep" => period.keep(time()?),
-                "delayed_by" => period.delayed_by(time()?),
-                "tolerance" => period.tolerance(time()?),
-                "retries" => period.retries(value.extract()?),
-                "force" if value.extract()? => period.force(),
-                "force" => period,
-                "was" => {
-                    let former = value.cast::<Self>().map_err(PyErr::from)?.get().calendar.clone();
-                    period.was(former.ok_or_else(|| Failure::invalid(name, NO_SCHEDULE))?)
-                }
-                _ => return Err(Failure::invalid(name, "there is no such option").into()),
+            let setting = match name {
+                "retries" => PeriodSetting::Count(value.extract()?),
+                "force" => PeriodSetting::Flag(value.extract()?),
+                "was" => PeriodSetting::Period(
+                    value.cast::<Self>().map_err(PyErr::from)?.get().0.clone(),
+                ),
+                _ => PeriodSetting::Time(value.extract()?),
             };
+            period = period.with_option(&TERMS, name, setting)?;
         }
-        Ok(Self { period, calendar: self.calendar.clone() })
+        Ok(Self(period))
     }
 }
-
-const NO_SCHEDULE: &str = "it must be a period from Period.cron";

@@ -309,11 +309,9 @@ impl Election {
     }
 
     /// Like [`Election::campaign`], but tries again after an outage, for as long as the wait
-    /// permits.
-    pub(crate) async fn campaign_through_outages(
-        &self,
-        value: &str,
-    ) -> Result<LockGuard, AcquireError> {
+    /// permits. It is public for the Node.js package, which runs the work of each term itself.
+    #[doc(hidden)]
+    pub async fn campaign_through_outages(&self, value: &str) -> Result<LockGuard, AcquireError> {
         let candidate = self.candidate(value);
         let mut budget = WaitBudget::begin(candidate.options.wait);
         let call = CallCount::of(&candidate);

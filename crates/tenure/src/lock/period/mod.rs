@@ -142,6 +142,13 @@ impl Period {
         self
     }
 
+    /// Returns the error that [`Lock::once`] would give for this period. It is public for the
+    /// Node.js package, which checks a job when it is created.
+    #[doc(hidden)]
+    pub fn check(&self) -> Result<(), ConfigError> {
+        self.record_name().map(drop)
+    }
+
     /// The name of this period's record.
     pub(super) fn record_name(&self) -> Result<RecordName, ConfigError> {
         let bad = |setting, value, bound| Err(ConfigError::Setting { setting, value, bound });
