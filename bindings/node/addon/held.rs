@@ -74,8 +74,17 @@ impl Held {
 
     #[napi]
     pub fn release(&self) -> Call {
-        let call = self.held.end(Ending::Succeed);
-        call.map(|call| call.map(bridge::Call::converted)).into()
+        self.end(Ending::Succeed)
+    }
+
+    #[napi]
+    pub fn fail(&self) -> Call {
+        self.end(Ending::Fail(None))
+    }
+
+    #[napi]
+    pub fn discard(&self) {
+        self.held.discard();
     }
 
     #[napi]
@@ -125,6 +134,10 @@ impl Held {
 }
 
 impl Held {
+    fn end(&self, ending: Ending) -> Call {
+        self.held.end(ending).map(|call| call.map(bridge::Call::converted)).into()
+    }
+
     fn each<T>(&self, read: impl Fn(&Lease) -> T) -> Vec<T> {
         self.held.leases().iter().map(read).collect()
     }

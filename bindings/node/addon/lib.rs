@@ -19,6 +19,7 @@ mod convert;
 mod guarded;
 mod held;
 mod host;
+mod job;
 mod lock;
 mod metrics;
 mod outcome;

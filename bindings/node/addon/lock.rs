@@ -4,7 +4,12 @@ use napi_derive::napi;
 use tenure::options::Wait;
 use tenure_bridge::{self as bridge, Failure, Mode};
 
-use crate::{call::Call, terms::TERMS};
+use crate::{
+    call::Call,
+    job::{Job, JobSettings},
+    outcome::{Outcome, outcome},
+    terms::TERMS,
+};
 
 #[napi]
 pub struct Lock {
@@ -32,6 +37,31 @@ impl Lock {
     #[napi]
     pub fn permits(&self, permits: u32, limit: u32) -> Self {
         bridge::Lock { mode: Mode::Permits { permits, limit }, ..self.lock.clone() }.into()
+    }
+
+    #[napi]
+    pub fn reader(&self) -> Self {
+        bridge::Lock { mode: Mode::Reader, ..self.lock.clone() }.into()
+    }
+
+    #[napi]
+    pub fn is_exclusive(&self) -> bool {
+        matches!(self.lock.mode, Mode::Exclusive)
+    }
+
+    #[napi]
+    pub fn job(&self, settings: JobSettings) -> Outcome<Job> {
+        outcome(Job::new(self.lock.clone(), settings))
+    }
+
+    #[napi]
+    pub fn campaign(&self, value: String) -> Call {
+        self.lock.campaign(value).into()
+    }
+
+    #[napi]
+    pub fn leader(&self) -> Call {
+        self.lock.leader().into()
     }
 
     #[napi]

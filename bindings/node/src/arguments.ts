@@ -64,12 +64,12 @@ export function wait(name: string, value: unknown): number {
   return time(name, typeof value === "number" ? Math.max(value, 0) : value);
 }
 
-export function count(name: string, value: unknown): number {
+export function count(name: string, value: unknown, least = 1): number {
   if (typeof value !== "number") {
     throw wrongType(name, "a number", value);
   }
-  if (!Number.isInteger(value) || value < 1 || value > MAX_COUNT) {
-    throw invalid(name, `it must be a whole number from 1 to ${String(MAX_COUNT)}`);
+  if (!Number.isInteger(value) || value < least || value > MAX_COUNT) {
+    throw invalid(name, `it must be a whole number from ${String(least)} to ${String(MAX_COUNT)}`);
   }
   return value;
 }

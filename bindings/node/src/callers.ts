@@ -2,9 +2,9 @@
 // holders.
 
 import { onAbort } from "./abort.js";
-import { errorOf, type Outcome, TenureError } from "./errors.js";
+import { errorOf, type Outcome, TenureError, valueOf } from "./errors.js";
 import { Lease } from "./lease.js";
-import type { Call, Held, Key } from "./native.js";
+import type { Call, DueRun, Held, Key, SkippedRun } from "./native.js";
 import { begin, nextTurn } from "./thread.js";
 
 export class Callers {
@@ -19,14 +19,14 @@ export class Callers {
    */
   listener: (() => void) | undefined;
   #isClosed = false;
-  /** One function for each pending wait, which interrupts that wait. */
+  /** One function for each pending wait and each leader's term, which interrupts it. */
   readonly #waits = new Set<() => void>();
   readonly #leases = new Set<Lease>();
   #onLastEnd: (() => void) | undefined;
 
   ensureOpen(): void {
     if (this.#isClosed) {
-      throw new TenureError("closed", "the client is closed; create a new one");
+      throw closedError();
     }
   }
 
@@ -40,17 +40,13 @@ export class Callers {
     callersKey: (onServers: Uint8Array) => string | Uint8Array,
   ): Promise<Lease | null> {
     if (this.#isClosed || signal?.aborted) {
-      // Reject only in the next turn of the event loop. A caller that retries at once would
-      // otherwise block the loop, and `close` could not finish.
-      await nextTurn();
-      this.ensureOpen();
-      throw signal?.reason;
+      await this.#refuse(signal);
     }
     const outcome = await this.#wait(call, signal);
     if (!outcome || this.#isClosed || signal?.aborted) {
       // Release a grant that was already on its way to the caller.
       if (outcome && !outcome.failure) {
-        outcome.value?.abandon();
+        outcome.value?.discard();
       }
       this.ensureOpen();
       throw signal?.reason;
@@ -62,12 +58,63 @@ export class Callers {
       }
       throw error;
     }
-    if (!outcome.value) {
-      return null;
+    return outcome.value && this.#track(outcome.value);
+  }
+
+  /**
+   * Like `grant`, for a call that finds out whether a job is due. A close makes it report the job as
+   * running instead of rejecting, since a scheduler's callback often has no handler for errors.
+   */
+  async turn(
+    call: Call<DueRun | SkippedRun>,
+    signal: AbortSignal | undefined,
+  ): Promise<(DueRun & { lease: Lease }) | SkippedRun> {
+    if (this.#isClosed || signal?.aborted) {
+      await this.#refuse(signal);
     }
-    const lease = new Lease(outcome.value, this.dataPrefix, this.#forget);
+    const outcome = await this.#wait(call, signal);
+    if (!outcome || this.#isClosed || signal?.aborted) {
+      // Withdraw a run that was already on its way to the caller.
+      if (outcome && !outcome.failure) {
+        outcome.value.held?.discard();
+      }
+      signal?.throwIfAborted();
+      return { reason: "running", holder: null };
+    }
+    const found = valueOf(outcome);
+    return found.held ? { ...found, lease: this.#track(found.held) } : found;
+  }
+
+  /**
+   * Rejects a call of a closed client, or with an aborted signal. It does so only in the next turn
+   * of the event loop. A caller that retries at once would otherwise block the loop, and `close`
+   * could not finish.
+   */
+  async #refuse(signal: AbortSignal | undefined): Promise<never> {
+    await nextTurn();
+    this.ensureOpen();
+    throw signal?.reason;
+  }
+
+  #track(held: Held): Lease {
+    const lease = new Lease(held, this.dataPrefix, this.#forget);
     this.#leases.add(lease);
     return lease;
+  }
+
+  /**
+   * Calls `action` when the client is closed, or now if it is. Returns a function that removes the
+   * action.
+   */
+  onClose(action: (reason: TenureError) => void): () => void {
+    const interrupt = (): void => {
+      action(closedError());
+    };
+    if (this.#isClosed) {
+      interrupt();
+    }
+    this.#waits.add(interrupt);
+    return () => this.#waits.delete(interrupt);
   }
 
   /** Awaits the call's outcome; `undefined` if the signal or a close has cancelled the call. */
@@ -112,4 +159,8 @@ export class Callers {
       }
     });
   }
+}
+
+function closedError(): TenureError {
+  return new TenureError("closed", "the client is closed; create a new one");
 }

@@ -5,8 +5,11 @@ export {
   Batcher,
   BatchError,
   Client,
+  Election,
   fenceTable,
   flushMetrics,
+  Job,
+  readerOf,
   reportMetrics,
   TenureError,
 } from "./index.js";

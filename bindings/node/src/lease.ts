@@ -30,7 +30,7 @@ export class Lease {
   #releasing: Promise<unknown> | undefined;
   #signal: AbortSignal | undefined;
   /** Aborts the signal, in the async context of the holder that asked for the signal. */
-  #abort: ((loss: TenureError) => void) | undefined;
+  #abort: ((reason: unknown) => void) | undefined;
   #stopWatching: (() => void) | undefined;
 
   /** `onEnd` is called at least once, when the holder no longer needs the client. */
@@ -136,11 +136,22 @@ export class Lease {
       this.hasReportedLoss ||= loss !== undefined;
       return loss;
     };
+    const throwIfAborted = (): void => {
+      this.ensureHeld();
+      prototype.throwIfAborted.call(signal);
+    };
     Object.defineProperties(signal, {
       aborted: { get: () => read("aborted") },
       reason: { get: reason },
-      throwIfAborted: { value: this.ensureHeld.bind(this) },
+      throwIfAborted: { value: throwIfAborted },
     });
+  }
+
+  /** Aborts the signal although the lease is valid, to ask the work to end. */
+  interrupt(reason: unknown): void {
+    if (!this.signal.aborted) {
+      this.#abort?.(reason);
+    }
   }
 
   /** Releases the lease, and throws if it was lost. A second call only waits for the first. */
@@ -161,6 +172,26 @@ export class Lease {
     const outcome = await releasing;
     this.#onEnd(this);
     valueOf(outcome);
+  }
+
+  /**
+   * Records the result of a job's run, and releases its lock. Unlike `release`, it asks the servers
+   * even after a loss, since they accept the result for as long as they have the key.
+   */
+  async endRun(hasSucceeded: boolean): Promise<void> {
+    // Note a loss now, or the signal would report the release instead.
+    this.loss();
+    this.#close();
+    const outcome = await outcomeOf(hasSucceeded ? this.held.release() : this.held.fail());
+    this.#onEnd(this);
+    valueOf(outcome);
+  }
+
+  /** Gives up a job's run whose work has not begun. That uses up no attempt. */
+  withdrawRun(): void {
+    this.#close();
+    this.held.discard();
+    this.#onEnd(this);
   }
 
   detach(): string {

@@ -1,11 +1,12 @@
 import { abortSignal, callback, count, onlyOptions, text, wait } from "./arguments.js";
 import type { Callers } from "./callers.js";
-import { hasCode, TenureError, typeOf } from "./errors.js";
+import { hasCode, invalid, wrongType } from "./errors.js";
 import { type BaseGuard, Guard, SetGuard } from "./guard.js";
 import type { Lease } from "./lease.js";
 import type * as native from "./native.js";
 import { type Inspection, inspectionOf } from "./records.js";
 import { finish } from "./thread.js";
+import { isAbortedBy, refuseLazy } from "./work.js";
 
 /** Limits a wait, and not the work that follows. */
 export interface WaitOptions {
@@ -120,7 +121,17 @@ export abstract class BaseLock<G extends BaseGuard> {
   }
 }
 
-/** An exclusive lock, or permits of a semaphore. It is not re-entrant. */
+/** What the classes that build on a lock need of it. @internal */
+export interface LockParts {
+  callers: Callers;
+  native: native.Lock;
+  key: string | Uint8Array;
+}
+
+/** Reads the private fields of a `Lock`; `undefined` for any other value. */
+let partsOf: (value: object) => LockParts | undefined;
+
+/** An exclusive lock, a reader, or permits of a semaphore. It is not re-entrant. */
 export class Lock extends BaseLock<Guard> {
   /** The key, without the client's prefix. */
   readonly key: string | Uint8Array;
@@ -133,6 +144,15 @@ export class Lock extends BaseLock<Guard> {
     this.#callers = callers;
     this.#native = lock;
     this.key = key;
+  }
+
+  static {
+    partsOf = (value) => {
+      if (!(#native in value)) {
+        return undefined;
+      }
+      return { callers: value.#callers, native: value.#native, key: value.key };
+    };
   }
 
   /** Continues the lease that `Guard.detach` has left, in any process; `null` if it has ended. */
@@ -164,6 +184,32 @@ export class Lock extends BaseLock<Guard> {
   protected override callersKey(): string | Uint8Array {
     return this.key;
   }
+}
+
+/**
+ * Returns the parts of an exclusive lock, and refuses any other value.
+ * @internal
+ */
+export function exclusiveParts(lock: unknown): LockParts {
+  const parts = typeof lock === "object" && lock !== null ? partsOf(lock) : undefined;
+  if (!parts) {
+    throw wrongType("lock", "a lock from client.lock()", lock);
+  }
+  if (!parts.native.isExclusive()) {
+    throw invalid("lock", "it must come from client.lock(), and not be a permit or a reader");
+  }
+  return parts;
+}
+
+/**
+ * Returns the read lock at the key of `lock`, with the same options. Any number of readers can hold
+ * it at once, and `lock` itself is their writer. A quorum has no readers.
+ * @example await readerOf(client.lock("prices")).run(readPrices, { wait: 5_000 });
+ * @throws {TenureError} `invalid` if `lock` is not exclusive.
+ */
+export function readerOf(lock: Lock): Lock {
+  const { callers, native, key } = exclusiveParts(lock);
+  return new Lock(callers, native.reader(), key);
 }
 
 /** Several locks that are acquired together or not at all, without deadlocks. */
@@ -231,43 +277,4 @@ export class Semaphore {
 
 function hex(key: native.Key): string {
   return Buffer.from(key).toString("hex");
-}
-
-function refuseLazy(workOrResult: unknown): void {
-  if (typeOf(workOrResult).includes("Generator")) {
-    throw new TypeError("work: a generator would run after the release; iterate it in the work");
-  }
-  if (isObservable(workOrResult)) {
-    throw new TypeError(
-      "work: an Observable would run after the release; await it in the work, as by lastValueFrom",
-    );
-  }
-}
-
-/**
- * Whether the value is a lazy Observable. RxJS and its relatives mark one with the method
- * `@@observable`, under a symbol if a polyfill has defined one.
- */
-function isObservable(value: unknown): boolean {
-  if (typeof value !== "object" || value === null) {
-    return false;
-  }
-  // Subjects, stores and actors have that method too, but a subscription to them starts no work.
-  if (["next", "getState", "getSnapshot"].some((method) => method in value)) {
-    return false;
-  }
-  const name = (Symbol as { observable?: symbol }).observable ?? "@@observable";
-  return name in value || "@@observable" in value;
-}
-
-/**
- * Whether `error` is only an `AbortError` caused by `loss`, as `node:timers` throws when
- * `guard.signal` aborts.
- */
-function isAbortedBy(error: unknown, loss: unknown): boolean {
-  if (!(loss instanceof TenureError) || typeof error !== "object" || error === null) {
-    return false;
-  }
-  const { name, cause } = error as Partial<Error>;
-  return name === "AbortError" && cause === loss;
 }

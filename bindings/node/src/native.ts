@@ -77,10 +77,49 @@ export interface LockSet {
 export interface Lock extends LockSet {
   /** Returns a lock that acquires `permits` permits of the semaphore at this key. */
   permits(permits: number, limit: number): Lock;
+  /** Returns a lock that acquires this key as a reader. */
+  reader(): Lock;
+  isExclusive(): boolean;
+  job(settings: JobSettings): Outcome<Job>;
+  /** Waits for a term as the leader, also through an outage. */
+  campaign(value: string): Call<Held>;
+  leader(): Call<{ value: string; fencing_token: number } | null>;
   available(limit: number): Call<number>;
   resume(token: string): Call<Held | null>;
   forceRelease(): Call<string | null>;
   inspect(): Call<Inspection>;
+}
+
+/** The options of a job. Exactly one of `cron`, `every` and `name` is set. */
+export interface JobSettings {
+  cron: string | undefined;
+  zone: string | undefined;
+  was: string[];
+  tolerance: number | undefined;
+  every: number | undefined;
+  name: string | undefined;
+  keep: number | undefined;
+  retries: number;
+  force: boolean;
+  wait: number;
+}
+
+export interface Job {
+  /** Acquires the lock if the job is due, and records its start. */
+  once(): Call<DueRun | SkippedRun>;
+}
+
+export interface DueRun {
+  held: Held;
+  attempt: number;
+  /** The time that the run is for, since 1970. */
+  scheduled: number | null;
+}
+
+export interface SkippedRun {
+  held?: undefined;
+  reason: "done" | "running" | "failed";
+  holder: string | null;
 }
 
 /** One lease, or those of a set. Its garbage collection releases them. */
@@ -98,9 +137,13 @@ export interface Held {
   /** Fails when a lease ends, and never succeeds. */
   lost(): Call<null>;
   extend(ttl: number): Call<null>;
+  /** For a job's run, `release` first records a success, and `fail` a failure. */
   release(): Call<null>;
+  fail(): Call<null>;
   /** Releases in the background. */
   abandon(): void;
+  /** Like `abandon`, if no work has begun. A job's run is withdrawn. */
+  discard(): void;
   detach(): Outcome<string>;
   read(command: Key[]): Call<RedisCall>;
   commit(commands: Key[][]): Call<RedisCall>;

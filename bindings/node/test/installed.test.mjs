@@ -63,7 +63,7 @@ test("the manifest for git URLs describes the same package, in the crates' versi
 });
 
 const TYPED_PROGRAM = `
-import { Batcher, Client, TenureError } from "tenure";
+import { Batcher, Client, Election, Job, readerOf, TenureError } from "tenure";
 import type { Guard, GuardData, RedisReply, SetGuard, TlsOptions } from "tenure";
 
 export const tls: TlsOptions = { ca: "…" };
@@ -108,6 +108,21 @@ export async function sellInBatches(client: Client): Promise<boolean> {
   // @ts-expect-error An order is a number.
   await sales.submit(7, "order:1", "two");
   return sales.submit(7, "order:1", 2);
+}
+
+export async function report(client: Client): Promise<number | string | null> {
+  const lock = client.lock("report");
+  // @ts-expect-error A schedule needs its zone.
+  new Job(lock, { cron: "0 3 * * *" });
+  // @ts-expect-error A term ends with its work.
+  await new Election(lock).run("here", (term) => term.release());
+  await readerOf(lock).run((guard) => guard.release());
+  const result = await new Job(lock, { every: 60_000, retries: 1 }).run(async (run) => {
+    // @ts-expect-error A run cannot be disposed of, since that would hide the work's error.
+    await using disposed = run;
+    return run.attempt;
+  });
+  return result.outcome === "ran" ? result.value : result.holder;
 }
 
 class Unlucky extends TenureError {

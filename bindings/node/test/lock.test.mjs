@@ -3,6 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { readerOf } from "tenure";
+
 import { connect, connectRival, server, TTL, uniqueKey, url } from "./support/servers.mjs";
 import { aborted, rejection, until } from "./support/waits.mjs";
 
@@ -283,4 +285,15 @@ test("an Observable as the result is refused, since it would run after the relea
   for (const result of [server, { ...lazy, next() {} }, { ...lazy, getState() {} }]) {
     assert.equal(await lock.run(() => result), result);
   }
+});
+
+test("readers share a lock, and exclude its writer", async (t) => {
+  const lock = connect(t).lock(uniqueKey());
+  const readers = [await readerOf(lock).acquire(), await readerOf(lock).acquire()];
+  // Other clients know a reader by this limit.
+  assert.match(readers[0].token, /%p1\/4294967295$/);
+  assert.equal(await lock.tryAcquire(), null);
+  await Promise.all(readers.map((reader) => reader.release()));
+  await lock.run(async () => assert.equal(await readerOf(lock).tryAcquire(), null));
+  assert.throws(() => readerOf(readerOf(lock)), { code: "invalid" });
 });

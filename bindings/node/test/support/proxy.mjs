@@ -24,6 +24,8 @@ export async function startProxy(t, address = url) {
 class Proxy {
   /** All that clients have sent, even if it is kept back. */
   requests = "";
+  /** If set, it is called whenever `requests` has grown, before the server gets the request. */
+  onRequest;
   #listener;
   #sockets = new Set();
   #keptBack = null;
@@ -96,6 +98,7 @@ class Proxy {
     server.on("error", hangUp).on("close", hangUp);
     client.on("data", (data) => {
       this.requests += data.toString("latin1");
+      this.onRequest?.();
       if (this.#keptBack) {
         this.#keptBack.push([server, data]);
       } else {

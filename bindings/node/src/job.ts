@@ -1,0 +1,110 @@
+import { abortSignal, callback, onlyOptions } from "./arguments.js";
+import type { Callers } from "./callers.js";
+import { valueOf } from "./errors.js";
+import { Holder } from "./holder.js";
+import { type JobOptions, jobSettings } from "./job-options.js";
+import type { Lease } from "./lease.js";
+import { exclusiveParts, type Lock } from "./lock.js";
+import type * as native from "./native.js";
+import { isAbortedBy, refuseLazy } from "./work.js";
+
+/**
+ * What a call of `Job.run` has found.
+ * - `ran`: this call has run the job, and its work gave `value`.
+ * - `done`: the job has succeeded in this period.
+ * - `running`: another instance has the lock, or the client was closed during the call.
+ * - `failed`: the job has failed in this period, or its process has died, and no retry is left.
+ *
+ * `holder` is the label of that other instance, if it is known.
+ */
+export type JobResult<T> =
+  { outcome: "ran"; value: T } | { outcome: "done" | "running" | "failed"; holder: string | null };
+
+/** One run of a job. It ends when the work settles, so it has no `release`. */
+export class JobRun extends Holder {
+  /** The key of the lock, without the client's prefix. */
+  readonly key: string | Uint8Array;
+  /** The fencing token, which exceeds those of all earlier runs. */
+  readonly fencingToken: number;
+  /** The number of this attempt in its period, from 1. */
+  readonly attempt: number;
+  /** The time that the run is for, however late it began; `null` for a job with a `name`. */
+  readonly scheduled: Date | null;
+
+  /** @internal */
+  constructor(lease: Lease, key: string | Uint8Array, due: native.DueRun) {
+    super(lease);
+    this.key = key;
+    this.fencingToken = lease.held.fencingToken();
+    this.attempt = due.attempt;
+    this.scheduled = due.scheduled === null ? null : new Date(Math.round(due.scheduled));
+  }
+}
+
+/**
+ * A job that runs once in each period, on one of any number of instances. The servers keep a record
+ * of each run, and their clock names the period. It is no scheduler: let yours call `run`.
+ * @example
+ * const lock = client.lock("report", { maxHold: 3_600_000, class: "job" });
+ * const report = new Job(lock, { cron: "0 3 * * *", zone: "UTC", retries: 1, wait: 600_000 });
+ * const { outcome } = await report.run((run) => send(run.scheduled, run.signal));
+ */
+export class Job {
+  readonly #callers: Callers;
+  readonly #key: string | Uint8Array;
+  readonly #native: native.Job;
+
+  /**
+   * Checks the options, and sends nothing.
+   * @throws {TenureError} `invalid` for a lock that is not exclusive, a bad expression, zone or
+   * time, or an option that does not apply.
+   */
+  constructor(lock: Lock, options: JobOptions) {
+    const parts = exclusiveParts(lock);
+    this.#callers = parts.callers;
+    this.#key = parts.key;
+    this.#native = valueOf(parts.native.job(jobSettings(options)));
+  }
+
+  /**
+   * Runs `work` under the lock if the job is due, and records its result. An error of the work is a
+   * failure, and is thrown again. A loss aborts `run.signal`; the work is still awaited.
+   *
+   * `signal` and `Client.close` end only the wait, which uses up no attempt. After `signal`, the call
+   * rejects with its reason. After `close`, the outcome is `running`.
+   * @throws {TenureError} `unavailable` if the servers did not answer within `wait`, or have not
+   * confirmed the result; `lost` if the lock was gone before the result was recorded; `invalid` if
+   * the last run had another schedule; `closed` if the client was closed before the call.
+   */
+  async run<T>(
+    work: (run: JobRun) => T,
+    options?: { signal?: AbortSignal | null | undefined },
+  ): Promise<JobResult<Awaited<T>>> {
+    callback("work", work);
+    refuseLazy(work);
+    const signal = abortSignal("signal", onlyOptions(options, ["signal"]).signal);
+    const turn = await this.#callers.turn(this.#native.once(), signal);
+    if (!turn.held) {
+      return { outcome: turn.reason, holder: turn.holder };
+    }
+    const { lease } = turn;
+    // The lease may have ended while the event loop was blocked.
+    const early = lease.loss();
+    if (early) {
+      lease.withdrawRun();
+      throw early;
+    }
+    let value: Awaited<T>;
+    try {
+      value = await work(new JobRun(lease, this.#key, turn));
+      refuseLazy(value);
+    } catch (error) {
+      const loss = lease.loss();
+      // The work's error says more than a failure to record it.
+      await lease.endRun(false).catch(() => undefined);
+      throw isAbortedBy(error, loss) ? loss : error;
+    }
+    await lease.endRun(true);
+    return { outcome: "ran", value };
+  }
+}
