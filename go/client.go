@@ -47,6 +47,8 @@ type Client struct {
 	noTTLWarnings noTTLWarnings
 
 	acquisitions task.Group
+	// results tracks the jobs whose result is on its way to the server.
+	results task.Group
 	// releases tracks the releases and undos that the server has not answered yet.
 	releases task.Group
 	// tasks tracks the background goroutines. It is allocated separately, or they would keep the Client from being
@@ -112,7 +114,8 @@ func (c *Client) start(links servers) {
 }
 
 // Close ends all waits, releases all guards, and disconnects. Other clients may have those locks at
-// once, so stop the work under them first. A MinHold still keeps its lock.
+// once, so stop the work under them first. A MinHold still keeps its lock. The result of a job that
+// has ended is recorded before its lock is released.
 //
 // It returns [ErrUnavailable] if the server answers no release for 2 s. Those keys end with their TTL.
 func (c *Client) Close() error { return c.close() }
@@ -123,6 +126,8 @@ func (c *Client) closeOnce() error {
 	// End the waits first, or a release would hand its lock to a waiter of this very client.
 	c.acquisitions.ShutAndWait()
 	c.queues.close()
+	// Only the holder can write a job's result, so no release may overtake it.
+	c.results.ShutAndWait()
 	for _, guard := range c.unreleased() {
 		guard.abandon("the client was closed")
 	}

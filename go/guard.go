@@ -106,6 +106,13 @@ func (g *Guard) beginHolds(options Options) {
 	}
 }
 
+// dropMinHold lets the release free the lock at once, for a lease under which no work has begun.
+func (g *Guard) dropMinHold() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.release.cooling = ""
+}
+
 // FencingToken is larger than that of every earlier holder of this lock, in any language. Data in
 // Redis or SQL needs only [Guard.Data] or [Guard.Fence]. Let any other resource refuse writes with a
 // smaller token than it has seen.

@@ -86,6 +86,8 @@ func limitWait[G anyGuard](wait time.Duration, acquire func(ctx context.Context,
 //
 // If ofLock matches [ErrLost], the work has run, and the lease ended meanwhile. Any other ofLock says that
 // the work was skipped. ofWork is what the work has returned. If that was the loss, both results have it.
+//
+// It also separates an error of [Lock.Once], whose outcome says whether the work has run.
 func (l *Lock) SplitError(err error) (ofLock, ofWork error) { return splitError(l, err) }
 
 // SplitError is [Lock.SplitError] for the set. An error of any of its locks is the set's.

@@ -38,7 +38,7 @@ fn path_of(name: &str) -> PathBuf {
     workspace_dir().join(format!("go/scripts/{}.lua", name.replace(' ', "_")))
 }
 
-const NAMES: [&str; 16] = [
+const NAMES: [&str; 18] = [
     "acquire",
     "acquire_batch",
     "checked acquire",
@@ -46,6 +46,7 @@ const NAMES: [&str; 16] = [
     "checked renew",
     "guarded",
     "inspect",
+    "read_record",
     "release",
     "release_batch",
     "renew",
@@ -55,4 +56,5 @@ const NAMES: [&str; 16] = [
     "share_renew",
     "share_resume",
     "touch_receipt",
+    "write_record",
 ];

@@ -1,0 +1,210 @@
+package tenure
+
+// The steps that lead to the start of a job: read its record, take its lock, and decide under the lock.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"example.com/tenure/internal/clock"
+	"example.com/tenure/internal/job"
+	"example.com/tenure/internal/wire"
+)
+
+// jobCall is one call of [Lock.Once], which may span several attempts at the lock.
+type jobCall struct {
+	lock  *Lock
+	rules job.Rules
+	began clock.Instant
+	// called is when the call began by the server's clock, and zero until the server has answered. The call stays in
+	// that period, so that a caller that waits does not take the next one.
+	called time.Time
+	// read is the latest answer about the job's record.
+	read wire.Reading
+	// withdrawal is the record with which this call has last tried to take back a start, or nil.
+	withdrawal *wire.Record
+	// started is set once the call has the outcome JobRan.
+	started *startedRun
+}
+
+// settle makes attempts until the job has started here, its period has a result, or the wait is over.
+func (c *jobCall) settle(ctx context.Context, wait time.Duration) (JobOutcome, error) {
+	client := c.lock.client
+	// Close waits for this group before it releases any guard, so no release overtakes a start or its withdrawal.
+	if !client.acquisitions.Enter() {
+		return 0, c.lock.closedError()
+	}
+	defer client.acquisitions.Leave()
+	end := c.began.Add(wait)
+	for pause := minJobPause; ; pause = min(2*pause, maxJobPause) {
+		// After an attempt that has waited in vain, one more reads the record again. The job may have ended although
+		// the lock is still held, as during a MinHold.
+		left := max(0, clock.Until(end))
+		outcome, err := c.attempt(ctx, left)
+		isOutage := errors.Is(err, ErrUnavailable) && !wire.IsPermanent(err)
+		if outcome != JobRunning && !isOutage {
+			return outcome, err
+		}
+		if left == 0 && !c.isInterrupted(ctx) {
+			return outcome, err
+		}
+		select {
+		case <-time.After(min(jittered(pause), clock.Until(end))):
+		case <-ctx.Done():
+		case <-client.closing.Done():
+		}
+		if c.isInterrupted(ctx) {
+			return 0, c.interruption(ctx, err)
+		}
+	}
+}
+
+func (c *jobCall) isInterrupted(ctx context.Context) bool {
+	return ctx.Err() != nil || c.lock.client.closing.Err() != nil
+}
+
+// interruption returns the error of a call that ctx or Close has ended. last is the error of its last attempt, or nil
+// if that found the lock held.
+func (c *jobCall) interruption(ctx context.Context, last error) error {
+	if last == nil {
+		last = c.lock.failure(beginningJob, ErrBusy, errors.New("the job may be running"))
+	}
+	if ctx.Err() != nil && errors.Is(last, ctx.Err()) {
+		return last
+	}
+	return c.lock.interrupted(ctx, last)
+}
+
+// attempt returns JobRan if it holds the lock, and has recorded the start of a run.
+func (c *jobCall) attempt(ctx context.Context, wait time.Duration) (JobOutcome, error) {
+	due, err := c.turn(ctx)
+	if err != nil {
+		return 0, err
+	}
+	// A run without a result may be dead or still running, and only the lock shows which.
+	if due == nil && c.read.Record.State != wire.RunStarted {
+		return c.settled(), nil
+	}
+	guard, err := limitWait(wait, c.take)(ctx)
+	if errors.Is(err, ErrBusy) {
+		return JobRunning, nil
+	}
+	if err != nil {
+		return 0, err
+	}
+	outcome, err := c.begin(ctx, guard)
+	if outcome != JobRan {
+		guard.dropMinHold()
+		// Ignore the error: no work depends on this lease, and the client repeats a release that fails.
+		_ = guard.Release(guard.values)
+	}
+	return outcome, err
+}
+
+// take acquires the lock without counting a call in the metrics, since the job counts as one.
+func (c *jobCall) take(ctx context.Context, waits bool) (*Guard, error) {
+	return c.lock.take(ctx, intentOf(ctx, waits))
+}
+
+// turn reads the job's record, and returns the run that is due. That is nil if the record settles the call's period.
+func (c *jobCall) turn(ctx context.Context) (*job.Due, error) {
+	l := c.lock
+	waited := time.Duration(clock.Now() - c.began)
+	result, err := l.client.primary.Do(ctx, wire.ReadRecord{Lock: l.key, Name: c.rules.RecordName()}, maxLimit)
+	if wire.IsMisconfigured(err) {
+		return nil, l.failure(beginningJob, ErrInvalid, err)
+	}
+	if err != nil {
+		return nil, l.failure(beginningJob, ErrUnavailable, fmt.Errorf("its record could not be read: %w", err))
+	}
+	c.read = *result.Reading
+	if c.called.IsZero() {
+		c.called = c.read.Now.Add(-waited)
+	}
+	if last := c.read.Record; last != nil && c.withdrawal != nil && last.FencingToken == c.withdrawal.FencingToken {
+		// The withdrawal may not have arrived, but this call knows that the job did not begin.
+		c.read.Record = c.withdrawal
+	}
+	due, err := c.rules.Turn(c.read.Record, c.called)
+	if err != nil {
+		return nil, l.failure(beginningJob, ErrInvalid, err)
+	}
+	return due, nil
+}
+
+// settled returns the outcome of a period in which no run is due, and none is alive.
+func (c *jobCall) settled() JobOutcome {
+	if c.read.Record.State == wire.RunSucceeded {
+		return JobDone
+	}
+	return JobFailed
+}
+
+// begin decides under the lock whether the job is due, and records its start.
+func (c *jobCall) begin(ctx context.Context, guard *Guard) (JobOutcome, error) {
+	// Another client may have run the job since the first read.
+	due, err := c.turn(ctx)
+	if err != nil {
+		return 0, err
+	}
+	if due == nil {
+		return c.settled(), nil
+	}
+	started := &startedRun{
+		guard:   guard,
+		periods: due.Periods,
+		start:   due.Start(guard.fencingToken, wire.EncodeLabel(c.lock.options.Label)),
+		readAt:  c.read.Now,
+		began:   clock.Now(),
+	}
+	err = started.insistOn(ctx, started.start)
+	if err == nil && (c.isInterrupted(ctx) || guard.Err() != nil) {
+		err = c.lock.failure(beginningJob, ErrUnavailable, errors.New("the call or its lease ended before the work could begin"))
+	}
+	if err == nil {
+		c.started = started
+		c.warnOfNewSchedule(ctx, due.Replaced)
+		return JobRan, nil
+	}
+	// The start may have arrived, so replace it. If that fails too, the start counts as a failed attempt.
+	withdrawal := due.Withdrawal(started.start)
+	c.withdrawal = &withdrawal
+	_ = started.write(withdrawal)
+	if errors.Is(err, ErrLost) {
+		return JobRunning, nil
+	}
+	return 0, err
+}
+
+// warnOfNewSchedule reports a run that replaces a schedule which its call has not named, if there is one.
+func (c *jobCall) warnOfNewSchedule(ctx context.Context, replaced *wire.Schedule) {
+	if replaced == nil {
+		return
+	}
+	c.lock.client.logger.WarnContext(ctx, "tenure: the job's schedule has changed; give all its hosts the same one",
+		"key", c.lock.key, "was", replaced.Expression, "zone", replaced.Zone)
+}
+
+// warnOfWrongTime reports a skipped call whose time suggests that runs are being lost.
+func (c *jobCall) warnOfWrongTime(ctx context.Context) {
+	logger := c.lock.client.logger
+	if scheduled, isFar := c.rules.OffSchedule(c.called); isFar {
+		logger.WarnContext(ctx, "tenure: a skipped call is far from every scheduled time; check the time zone",
+			"key", c.lock.key, "scheduled", scheduled)
+	}
+	if c.read.Record == nil {
+		return
+	}
+	if left := c.rules.DueAgainIn(c.read.Record.Period, c.read.Now); left > 0 {
+		logger.WarnContext(ctx, "tenure: the job last ran in the future, so the server's clock was set back",
+			"key", c.lock.key, "due_again_in", left)
+	}
+}
+
+// The pause between a job's attempts doubles from minJobPause to maxJobPause.
+const (
+	minJobPause = 20 * time.Millisecond
+	maxJobPause = time.Second
+)

@@ -1,0 +1,104 @@
+package tenure
+
+// The run of a job, from the record of its start to that of its result.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"example.com/tenure/internal/clock"
+	"example.com/tenure/internal/job"
+	"example.com/tenure/internal/wire"
+)
+
+// startedRun is a run that holds its job's lock.
+type startedRun struct {
+	guard   *Guard
+	periods job.Periods
+	start   wire.Record
+	// readAt is the time by the server's clock at the moment began.
+	readAt time.Time
+	began  clock.Instant
+}
+
+func (r *startedRun) elapsed() time.Duration { return time.Duration(clock.Now() - r.began) }
+
+// run does the work, and then records its result and releases the lock, even if the work panics.
+func (r *startedRun) run(ctx context.Context, work func(context.Context, *JobRun) error) (err error) {
+	lock := r.guard.lock
+	hasSucceeded := false
+	defer func() {
+		recorded := r.finish(hasSucceeded)
+		// Ignore the error: only the holder can write the record, so a loss after it is harmless.
+		_ = r.guard.Release(r.guard.values)
+		if errors.Is(recorded, ErrUnavailable) {
+			err = &runError{lock: lock, ofLock: recorded, ofWork: err}
+		} else {
+			err = resultOfRun(lock, err, recorded)
+		}
+	}()
+	run := &JobRun{Scheduled: r.periods.Scheduled(r.start.Period), Attempt: int(r.start.Attempt), guard: r.guard}
+	err = work(bind(ctx, r.guard), run)
+	hasSucceeded = err == nil
+	return err
+}
+
+// finish records the result. It also tries that after the lease has ended, since the key may still be there.
+func (r *startedRun) finish(hasSucceeded bool) error {
+	lock := r.guard.lock
+	if !lock.client.results.Enter() {
+		return lock.failure(recordingRun, ErrLost, errors.New("the client was closed before the job had ended"))
+	}
+	defer lock.client.results.Leave()
+	loss := r.guard.Err()
+	err := r.insistOn(r.guard.values, job.Result(r.start, hasSucceeded, r.elapsed()))
+	if err != nil && loss != nil {
+		return loss
+	}
+	return err
+}
+
+// insistOn writes a record, and repeats that through an outage until the lease, ctx or the client ends. A job whose
+// start is not recorded runs nowhere, and one whose success is not recorded may run again.
+func (r *startedRun) insistOn(ctx context.Context, record wire.Record) error {
+	closing := r.guard.lock.client.closing
+	end := clock.Now().Add(maxRecordOutage)
+	for {
+		err := r.write(record)
+		if !errors.Is(err, ErrUnavailable) || wire.IsPermanent(err) || r.guard.Err() != nil || clock.Until(end) <= 0 {
+			return err
+		}
+		select {
+		case <-time.After(jittered(shortPoll)):
+		case <-ctx.Done():
+			return err
+		case <-closing.Done():
+			return err
+		}
+	}
+}
+
+// write writes a record if the guard's token holds the lock. No context ends it, so that the next record or the release
+// does not overtake it.
+func (r *startedRun) write(record wire.Record) error {
+	lock := r.guard.lock
+	request := wire.WriteRecord{Lock: lock.key, Name: r.periods.RecordName(), Token: r.guard.storedToken, Record: record}
+	request.Keep, request.KeepLast = r.periods.KeepFor(r.start.Period, r.readAt.Add(r.elapsed()))
+	result, err := lock.client.primary.Do(r.guard.values, request, maxLimit)
+	if err != nil {
+		return lock.failure(recordingRun, ErrUnavailable, fmt.Errorf("the record is not confirmed: %w", err))
+	}
+	switch result.Kind {
+	case wire.Written:
+		return nil
+	case wire.Gone, wire.Held, wire.WrongType:
+		return lock.failure(recordingRun, ErrLost, lossOf(result.Answer))
+	default:
+		return lock.failure(recordingRun, ErrUnavailable, result.Unexpected())
+	}
+}
+
+// maxRecordOutage is how long a record is repeated: long enough for a restart or a failover.
+const maxRecordOutage = 10 * time.Second
