@@ -42,7 +42,7 @@ impl Job {
     pub(crate) fn new(lock: bridge::Lock, settings: JobSettings) -> Result<Self, Failure> {
         let wait = match TERMS.wait(settings.wait)? {
             Wait::Within(longest) => longest,
-            _ => Duration::MAX,
+            Wait::Forever => Duration::MAX,
         };
         Ok(Self { lock, period: period_of(settings)?, wait })
     }
