@@ -1,0 +1,135 @@
+"""The recipe of docs/jobs.md runs as printed, each instance in a process with APScheduler."""
+
+import os
+import sys
+import threading
+import types
+from datetime import datetime, timezone
+
+import pytest
+
+from support import OPTIONS
+from support.manual import snippets
+
+
+def instance(recipe, fails):
+    """One instance of a service, which obeys each line of its input: tick, finish or stop.
+
+    It prints the start of a report, the end of a tick, and the end of the scheduler.
+    """
+    from datetime import datetime, timedelta, timezone
+
+    from apscheduler import events
+
+    may_finish = threading.Semaphore(0)
+
+    def say(line):
+        # Unlike `print`, one write cannot interleave with another thread's.
+        os.write(1, f"{line}\n".encode())
+
+    def send_report(scheduled):
+        next_tick = job.trigger.get_next_fire_time(None, datetime.now(timezone.utc))
+        assert scheduled + timedelta(days=1) == next_tick
+        say("started")
+        may_finish.acquire()
+        if fails:
+            raise RuntimeError("no paper")
+
+    sys.modules["reports"] = types.SimpleNamespace(send_report=send_report)
+    page = {}
+    exec(recipe, page)
+    scheduler = page["scheduler"]
+    (job,) = scheduler.get_jobs()
+    ended = events.EVENT_JOB_EXECUTED | events.EVENT_JOB_ERROR
+    scheduler.add_listener(lambda _: say("ticked"), ended)
+    scheduler.add_listener(lambda _: say("stopping"), events.EVENT_SCHEDULER_SHUTDOWN)
+    stopping = threading.Thread(target=page["shut_down"])
+    orders = {
+        "tick": lambda: job.modify(next_run_time=datetime.now(timezone.utc)),
+        "finish": may_finish.release,
+        "stop": stopping.start,
+    }
+    for line in sys.stdin:
+        orders[line.strip()]()
+    stopping.join()
+
+
+def tell(program, order):
+    program.process.stdin.write(f"{order}\n")
+    program.process.stdin.flush()
+
+
+def stop(program):
+    tell(program, "stop")
+    program.expect("stopping")
+
+
+@pytest.fixture
+def ticking(programs, url, key):
+    """Starts an instance, and makes it tick."""
+    # Half a day away, so that no period ends during the test.
+    hour = (datetime.now(timezone.utc).hour + 12) % 24
+    (recipe,) = snippets("docs/jobs.md")
+    recipe = recipe.replace('"redis://127.0.0.1:6379"', f"{url!r}, **{OPTIONS!r}")
+    recipe = recipe.replace("nightly-report", key)
+    recipe = recipe.replace("0 3 * * *", f"0 {hour} * * *").replace("hour=3", f"hour={hour}")
+
+    def start(*, fails=False):
+        program = programs.start(instance, recipe, fails)
+        tell(program, "tick")
+        return program
+
+    return start
+
+
+def test_the_recipe_is_the_same_in_chinese():
+    assert snippets("docs/zh-CN/jobs.md") == snippets("docs/jobs.md")
+
+
+def test_the_report_runs_once_and_a_second_tick_is_skipped(ticking):
+    program = ticking()
+    program.expect("started")
+    tell(program, "finish")
+    program.expect("ticked")
+    tell(program, "tick")
+    program.expect("ticked")
+    stop(program)
+    program.process.stdin.close()
+    assert program.wait() == (0, [])
+    # The test ticks at another time than the schedule says.
+    assert all("far from every scheduled time" in line for line in program.errors.splitlines())
+
+
+def test_a_failure_is_logged_and_a_waiting_instance_retries(ticking, blocking, server, key):
+    runner = ticking(fails=True)
+    runner.expect("started")
+    waiter = ticking()
+    server.await_waiters(key, 1)
+    tell(runner, "finish")
+    runner.expect("ticked")
+    waiter.expect("started")
+    tell(waiter, "finish")
+    waiter.expect("ticked")
+    last = blocking.lock(key).last_run()
+    assert (last.state, last.attempt) == ("succeeded", 2)
+    stop(runner)
+    runner.process.stdin.close()
+    assert runner.wait() == (0, [])
+    assert "no paper" in runner.errors
+
+
+def test_a_shutdown_ends_a_wait_and_lets_a_running_report_finish(ticking, blocking, server, key):
+    runner = ticking()
+    runner.expect("started")
+    waiter = ticking()
+    server.await_waiters(key, 1)
+    stop(waiter)
+    waiter.process.stdin.close()
+    assert waiter.finish() == ["ticked"]
+
+    stop(runner)
+    tell(runner, "finish")
+    runner.process.stdin.close()
+    assert runner.finish() == ["ticked"]
+    last = blocking.lock(key).last_run()
+    assert (last.state, last.attempt) == ("succeeded", 1)
