@@ -19,7 +19,8 @@ func zoneNamed(name string) (zone, error) {
 		return zone{name: "UTC", location: time.UTC}, nil
 	}
 	for _, layout := range []string{"-07", "-07:00", "-0700", "-07:00:00"} {
-		if at, err := time.Parse(layout, name); err == nil {
+		// Parse also accepts 60 minutes, so compare the digits with its result.
+		if at, err := time.Parse(layout, name); err == nil && at.Format(layout)[1:] == name[1:] {
 			return fixedZone(at), nil
 		}
 	}
