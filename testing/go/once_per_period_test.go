@@ -1,4 +1,4 @@
-// The recipe "Once per period" of docs/go-reference.md as it is printed, and the limits that the page lists.
+// The recipe for quorums in "Once per period" of docs/go-reference.md as it is printed, and its limits.
 package user
 
 import (
@@ -18,7 +18,7 @@ func reportOncePerHour(
 ) error {
 	key := "report:" + now.UTC().Format("2006-01-02T15")
 	// MinHold covers the period, and another hour for clocks that are behind.
-	lock := client.Lock(key, tenure.Options{MinHold: 2 * time.Hour, Class: "job"})
+	lock := client.Lock(key, tenure.Options{MinHold: 2 * time.Hour, MaxTTL: 2 * time.Hour, Class: "job"})
 	err := lock.TryRun(ctx, report)
 	if ofLock, _ := lock.SplitError(err); errors.Is(ofLock, tenure.ErrBusy) {
 		// This hour's report is running, or has run.
