@@ -9,7 +9,16 @@ use crate::failure::Failure;
 /// Reads the expression by which a scheduler calls a job. Refuses one that such a scheduler reads
 /// differently, since most of its calls would then be skipped.
 pub fn schedule(expression: &str, zone: &str) -> Result<Calendar, Failure> {
-    let calendar = Calendar::new(&without_seconds("cron", expression)?, zone)?;
+    let expression = without_seconds("cron", expression)?;
+    let calendar = Calendar::new(&expression, zone)?;
+    if expression.split(';').any(has_open_step_of_weekdays) {
+        let why = format!(
+            "a step from a day of the week ends on Saturday in some schedulers, and on Sunday in \
+             others; write a range, as in {:?}",
+            calendar.expression()
+        );
+        return Err(Failure::invalid("cron", why));
+    }
     let Some(theirs) = calendar.in_kubernetes() else { return Ok(calendar) };
     let why = format!(
         "{:?} needs both day fields to match in cron, but only one in most schedulers; write {:?} \
@@ -52,6 +61,13 @@ fn without_seconds(option: &str, expression: &str) -> Result<String, Failure> {
     Ok(lines.join("; "))
 }
 
+/// Whether the line's day of the week has a step such as `1/2`, which may or may not reach Sunday.
+fn has_open_step_of_weekdays(line: &str) -> bool {
+    let weekdays = line.split_ascii_whitespace().next_back().unwrap_or_default();
+    let mut starts = weekdays.split(',').filter_map(|item| Some(item.split_once('/')?.0));
+    starts.any(|start| !matches!(start, "*" | "?" | "0") && !start.contains('-'))
+}
+
 /// Whether the text begins with a time zone, as in `CRON_TZ=Asia/Tokyo`.
 fn is_prefix(text: &str) -> bool {
     text.starts_with("CRON_TZ=") || text.starts_with("TZ=")
@@ -61,7 +77,8 @@ const HAS_YEAR: &str = "six fields begin with the seconds, and only the two day 
                         \"?\"; if the last field is a year, as at AWS, remove it";
 
 const HAS_SECONDS: &str = "a schedule has whole minutes, so the first of six fields must be 0; \
-                           for other seconds, use the option `every`";
+                           write 0 in the scheduler too, or use the option `every` for an interval \
+                           of seconds";
 
 #[cfg(test)]
 mod tests {

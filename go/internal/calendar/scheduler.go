@@ -5,6 +5,7 @@ package calendar
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -15,6 +16,10 @@ func OfScheduler(expressions, zoneName string) (*Calendar, error) {
 	if err != nil {
 		return nil, err
 	}
+	if slices.ContainsFunc(strings.Split(expressions, ";"), hasOpenStepOfWeekdays) {
+		return nil, refused(expressions, fmt.Sprintf("a step from a day of the week ends on Saturday in some schedulers, "+
+			"and on Sunday in others; write a range, as in '%s'", c.Expression()))
+	}
 	theirs := &Calendar{}
 	for _, line := range c.lines {
 		theirs.lines = append(theirs.lines, line.inScheduler())
@@ -24,6 +29,19 @@ func OfScheduler(expressions, zoneName string) (*Calendar, error) {
 			"cron needs both of its day fields to match, but schedulers need only one; write '%s' for their meaning", theirs.Expression()))
 	}
 	return c, nil
+}
+
+// hasOpenStepOfWeekdays reports whether the day of the week of a valid line has a step such as 1/2, which may or may
+// not reach Sunday.
+func hasOpenStepOfWeekdays(line string) bool {
+	words := strings.Fields(line)
+	for item := range strings.SplitSeq(words[len(words)-1], ",") {
+		start, _, isStep := strings.Cut(item, "/")
+		if isStep && !slices.Contains([]string{"*", "?", "0"}, start) && !strings.Contains(start, "-") {
+			return true
+		}
+	}
+	return false
 }
 
 // Former reads a job's earlier schedule, which may begin with a field of zero seconds. It is in the zone of its prefix,
@@ -44,7 +62,7 @@ func parseWithSeconds(given string) (expression, error) {
 		return expression{}, refused(given, "its last field seems to be a year; leave that out")
 	}
 	if parseNumber(seconds) != 0 {
-		return expression{}, refused(given, "a schedule has whole minutes, so its seconds must be 0; for shorter periods, use Every")
+		return expression{}, refused(given, "a schedule has whole minutes, so its seconds must be 0; write 0 in the scheduler too, or use Every for an interval of seconds")
 	}
 	return parseFields(rest)
 }
