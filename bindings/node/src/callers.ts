@@ -22,6 +22,8 @@ export class Callers {
   /** One function for each pending wait and each leader's term, which interrupts it. */
   readonly #waits = new Set<() => void>();
   readonly #leases = new Set<Lease>();
+  /** The number of pending calls of jobs. Each may still have a run to withdraw. */
+  #turns = 0;
   #onLastEnd: (() => void) | undefined;
 
   ensureOpen(): void {
@@ -72,17 +74,23 @@ export class Callers {
     if (this.#isClosed || signal?.aborted) {
       await this.#refuse(signal);
     }
-    const outcome = await this.#wait(call, signal);
-    if (!outcome || this.#isClosed || signal?.aborted) {
-      // Withdraw a run that was already on its way to the caller.
-      if (outcome && !outcome.failure) {
-        outcome.value.held?.discard();
+    this.#turns += 1;
+    try {
+      const outcome = await this.#wait(call, signal);
+      if (!outcome || this.#isClosed || signal?.aborted) {
+        // Withdraw a run that was already on its way to the caller.
+        if (outcome && !outcome.failure) {
+          outcome.value.held?.discard();
+        }
+        signal?.throwIfAborted();
+        return { reason: "running", holder: null };
       }
-      signal?.throwIfAborted();
-      return { reason: "running", holder: null };
+      const found = valueOf(outcome);
+      return found.held ? { ...found, lease: this.#track(found.held) } : found;
+    } finally {
+      this.#turns -= 1;
+      this.#noteEnd();
     }
-    const found = valueOf(outcome);
-    return found.held ? { ...found, lease: this.#track(found.held) } : found;
   }
 
   /**
@@ -138,10 +146,15 @@ export class Callers {
 
   readonly #forget = (lease: Lease): void => {
     this.#leases.delete(lease);
-    if (this.#leases.size === 0) {
+    this.#noteEnd();
+  };
+
+  /** Lets a close go on if nothing needs the client any more. */
+  #noteEnd(): void {
+    if (this.#leases.size === 0 && this.#turns === 0) {
       this.#onLastEnd?.();
     }
-  };
+  }
 
   /** Ends all waits and refuses new ones. Resolves when the last holder has finished. Call it once. */
   close(): Promise<void> {
@@ -151,9 +164,7 @@ export class Callers {
     }
     return new Promise((resolve) => {
       this.#onLastEnd = resolve;
-      if (this.#leases.size === 0) {
-        resolve();
-      }
+      this.#noteEnd();
       for (const lease of this.#leases) {
         lease.watch();
       }

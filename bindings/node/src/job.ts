@@ -68,7 +68,8 @@ export class Job {
 
   /**
    * Runs `work` under the lock if the job is due, and records its result. An error of the work is a
-   * failure, and is thrown again. A loss aborts `run.signal`; the work is still awaited.
+   * failure, and is thrown again. A loss aborts `run.signal`; the work is still awaited, and must
+   * throw if it stops early, since a return counts as a success.
    *
    * `signal` and `Client.close` end only the wait, which uses up no attempt. After `signal`, the call
    * rejects with its reason. After `close`, the outcome is `running`.

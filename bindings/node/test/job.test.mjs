@@ -209,6 +209,15 @@ for (const end of ["signal", "close"]) {
   });
 }
 
+test("a close withdraws a run that is on its way to the caller", async (t) => {
+  // In memory, the call has its run at once, and delivers it in the next turn of the event loop.
+  const [client, other] = [1, 2].map(() => connect(t, "memory://withdrawn"));
+  const call = new Job(client.lock("k"), V1).run(never);
+  await client.close();
+  assert.equal((await call).outcome, "running");
+  assert.equal((await new Job(other.lock("k"), V1).run((run) => run.attempt)).value, 1);
+});
+
 test("bad input is refused when the job is created", async (t) => {
   const client = connect(t, "memory://");
   const lock = client.lock("report");
