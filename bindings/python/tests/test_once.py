@@ -93,11 +93,11 @@ def test_a_run_that_has_lost_its_lock_records_no_success(client, server, key):
     assert lock.last_run().state == "started"
 
 
-def test_a_run_is_withdrawn_if_an_exception_keeps_it_from_its_caller(client, key, monkeypatch):
+def test_a_run_is_withdrawn_if_an_exception_keeps_it_from_its_caller(blocking, key, monkeypatch):
     def interrupt(*_):
         raise KeyboardInterrupt
 
-    lock = client.lock(key)
+    lock = blocking.lock(key)
     with monkeypatch.context() as patch, pytest.raises(KeyboardInterrupt):
         patch.setattr(tenure.Run, "__init__", interrupt)
         lock.once(RELEASE)
