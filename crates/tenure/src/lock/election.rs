@@ -310,6 +310,14 @@ impl Election {
 
     /// Like [`Election::campaign`], but tries again after an outage, for as long as the wait
     /// permits. It is public for the Node.js package, which runs the work of each term itself.
+    ///
+    /// # Errors
+    ///
+    /// As [`Election::campaign`].
+    ///
+    /// # Cancel safety
+    ///
+    /// As [`Election::campaign`].
     #[doc(hidden)]
     pub async fn campaign_through_outages(&self, value: &str) -> Result<LockGuard, AcquireError> {
         let candidate = self.candidate(value);
