@@ -226,13 +226,19 @@ impl Oddity {
         if is_of_scripts && (is_of_directory || connection == Connection::List) {
             return Some("it sends no scripts");
         }
-        if connection == Connection::Data && matches!(self.expected, Fails(Kind::TlsRequired)) {
-            return Some("the lock's address has answered without TLS, so a hang-up is an outage");
-        }
         if is_of_directory && self.setting == Setting::Database {
             return Some("it selects no database");
         }
         None
+    }
+
+    /// A connection for data follows the lock's, which has shown that the client's TLS setting is
+    /// right. So a sign of another setting is only an outage there.
+    fn expected_at(&self, connection: Connection) -> Expected {
+        match (connection, self.expected) {
+            (Connection::Data, Fails(kind @ (Kind::TlsRequired | Kind::NoTls))) => Passes(kind),
+            (_, expected) => expected,
+        }
     }
 
     /// A cluster node or a sentinel names a healthy primary, so only the directory meets the oddity
@@ -269,7 +275,7 @@ impl Oddity {
             };
             !outcome.as_ref().is_err_and(|error| self.is_of_busy_host(error))
         });
-        match (self.expected, outcome) {
+        match (self.expected_at(connection), outcome) {
             (Works, Ok(())) => {}
             (Passes(_), Ok(())) if connection == Connection::Data => {}
             (Passes(kind), Err(error)) if connection != Connection::Data => {
@@ -316,7 +322,7 @@ impl Oddity {
         let balancer = balancer(port.unwrap(), odd_port, Arc::clone(&odd_connections));
         let client = connect(&self.url(balancer.port(), Connection::Data));
         let guard = client.lock(unique_key("odd")).ttl(LIMIT).acquire_within(LIMIT).unwrap();
-        let passes = matches!(self.expected, Passes(_));
+        let passes = matches!(self.expected_at(Connection::Data), Passes(_));
         odd_connections.store(if passes { 1 } else { usize::MAX }, SeqCst);
 
         let counter = unique_key("counter");
