@@ -70,6 +70,9 @@ type network struct {
 	connections atomic.Int64
 	// maxClients, if set, is the number of open connections at which the server refuses further ones.
 	maxClients atomic.Int64
+	// carrier, if set before the first dial, passes each request to [relay.forward], or does not. A random plan uses it for
+	// faults of single connections.
+	carrier func(*relay, frame) ([]byte, error)
 
 	mu      sync.Mutex
 	fault   fault
@@ -183,11 +186,15 @@ type relay struct {
 	isSubscribed bool
 	// isSurplus says that the connection was opened beyond maxClients.
 	isSurplus bool
+	// isDead says that no further reply or message arrives, although the connection stays open.
+	isDead atomic.Bool
 }
 
 type frame struct {
 	raw   []byte
 	words command
+	// sent is when the client wrote a request. It is the same for all requests of a pipeline.
+	sent time.Time
 }
 
 type delivery struct {
@@ -213,6 +220,10 @@ func (r *relay) serve() {
 	defer close(outbox)
 	defer r.client.Close()
 	defer r.server.Close()
+	carry := r.network.carrier
+	if carry == nil {
+		carry = (*relay).forward
+	}
 	for {
 		var reply []byte
 		var err error
@@ -221,14 +232,14 @@ func (r *relay) serve() {
 			if !isOpen {
 				return
 			}
-			reply, err = r.forward(request)
+			reply, err = carry(r, request)
 		case <-r.news:
 			reply, err = r.fetchMessages()
 		}
 		if err != nil {
 			return
 		}
-		isLost := r.isSubscribed && r.network.isMuted.Load()
+		isLost := r.isDead.Load() || r.isSubscribed && r.network.isMuted.Load()
 		if len(reply) > 0 && !isLost {
 			outbox <- delivery{raw: reply, due: time.Now().Add(time.Duration(r.network.latency.Load()))}
 		}
@@ -243,6 +254,7 @@ func (r *relay) readCommands(inbox chan<- frame) {
 		if request.read(reader) != nil {
 			return
 		}
+		request.sent = time.Now()
 		inbox <- request
 	}
 }

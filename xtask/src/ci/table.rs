@@ -88,6 +88,7 @@ pub(super) const SUITES: &[Suite] = &[
     Suite { name: "full:oldest", tier: Gate, needs: &[], reads: &[LIBRARY, COMMAND, BRIDGE, PYTHON, DEMO], load: Busy, run: dependencies::oldest_rust },
     Suite { name: "full:cross", tier: Gate, needs: &[], reads: ALL_RUST, load: Busy, run: cross::all },
     Suite { name: "full:plans", tier: Gate, needs: OPTIMIZED, reads: &[WORLD], load: Busy, run: soak::plans },
+    Suite { name: "go:plans", tier: Gate, needs: &["build:go"], reads: &[GO_TESTS], load: Busy, run: go::search_plans },
     Suite { name: "faults", tier: Gate, needs: WITH_OPTIMIZED, reads: &[DRIVERS], load: Alone, run: system::faults },
     Suite { name: "full:migration", tier: Gate, needs: CLIENTS, reads: &[DRIVERS], load: Alone, run: system::migration },
     Suite { name: "full:faults", tier: Gate, needs: WITH_OPTIMIZED, reads: &[DRIVERS], load: Alone, run: system::all_faults },

@@ -4,6 +4,7 @@ mod snippets;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::SystemTime;
 
 use crate::command::{CommandFailure, root, run, run_quietly};
 use crate::install::conda::{self, CondaPackage};
@@ -50,6 +51,17 @@ pub(crate) fn test_crowds(invocation: Invocation<'_>) -> Result<(), CommandFailu
     let mut tests = with_race_detector(&TEST);
     tests.env(servers::ONE_SERVER, servers::one()?).env(NO_SKIPS, "1");
     run(tests.args(["-run", CROWDS]).args(invocation.args))
+}
+
+/// The gate's search of five minutes, through random plans with new seeds. The arguments are for
+/// the test, and can replace its seed or its time.
+pub(crate) fn search_plans(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
+    // A search takes far fewer than a thousand seeds a second, so no two searches share one.
+    let seed = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis().to_string();
+    let mut search = tool("go", &root().join("go"));
+    search.env(servers::ONE_SERVER, servers::one()?).env(NO_SKIPS, "1");
+    search.args(TEST).args(["-v", "-timeout=0", "-run=TestRandomPlans", "."]);
+    run(search.args(["-plans.for=5m", "-plans.seed", &seed]).args(invocation.args))
 }
 
 /// Runs the client's own tests. They start their servers themselves, except the emulated services.

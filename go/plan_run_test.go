@@ -1,0 +1,224 @@
+//go:build unix
+
+package tenure
+
+// One run of a plan: its clients, its course and its story.
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"net"
+	"regexp"
+	"runtime/debug"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"example.com/tenure/internal/wire"
+	"example.com/tenure/scripts"
+)
+
+type planRun struct {
+	plan
+	world   *world
+	began   time.Time
+	clients []*planClient
+
+	// mu guards all that follows, and the fields of the run's servers, clients, paths and links. It is held while a
+	// server runs a command, so the rules see the servers as they are.
+	mu      sync.Mutex
+	servers []*planServer
+	// aimed has the faults that wait for a script.
+	aimed  []*plannedFault
+	events []planEvent
+	facts
+}
+
+type planClient struct {
+	*Client
+	plannedClient
+	index int
+	// paths has one for each server, and batchers one for each of the plan's options.
+	paths    []*planPath
+	batchers []*Batcher[int, struct{}, bool]
+	isClosed bool
+}
+
+// String is also the client's label.
+func (c *planClient) String() string { return fmt.Sprint("client", c.index) }
+
+// run plays a plan on the virtual time and the network of the written scenarios.
+func (l *planLab) run(t *testing.T, p plan) (r *planRun) {
+	// Virtual time stands still while a goroutine spins or waits for a mutex.
+	watchdog := time.AfterFunc(5*time.Minute, func() {
+		debug.SetTraceback("all")
+		panic("time stands still in the plan " + p.String())
+	})
+	defer watchdog.Stop()
+	r = &planRun{plan: p, facts: newFacts()}
+	defer func() {
+		// A bubble panics if a goroutine outlasts it.
+		if cause := recover(); cause != nil {
+			r.broken = "15.7 Close leaves no goroutine"
+			r.events = append(r.events, planEvent{format: "%v", args: []any{cause}})
+		}
+	}()
+	runWorld(t, redis.UniversalOptions{Addrs: []string{l.sockets[0]}}, func(w *world) {
+		r.world = w
+		r.began = time.Now()
+		for index := range p.Servers {
+			r.servers = append(r.servers, l.newServer(r, index))
+		}
+		for index := range p.Clients {
+			r.clients = append(r.clients, r.open(index))
+		}
+		r.play()
+	})
+	return r
+}
+
+func (r *planRun) play() {
+	var timers []*time.Timer
+	for _, f := range r.Faults {
+		r.after(f.At, func() { r.beginFault(f) })
+	}
+	for _, c := range r.clients {
+		if c.CloseAt > 0 {
+			timers = append(timers, time.AfterFunc(c.CloseAt, func() { r.close(c) }))
+		}
+	}
+	// All work ends within a few minutes. After that, the rules have a last look, and Close ends the calls that hang.
+	timers = append(timers, time.AfterFunc(15*time.Minute, r.closeAll))
+	together(len(r.Calls), func(index int) {
+		call := r.Calls[index]
+		time.Sleep(call.At)
+		together(call.Crowd, func(int) {
+			for range call.Rounds {
+				r.perform(call)
+			}
+		})
+	})
+	for wait := r.untilSettled(); wait > 0; wait = r.untilSettled() {
+		time.Sleep(wait)
+	}
+	for _, timer := range timers {
+		timer.Stop()
+	}
+	r.closeAll()
+	time.Sleep(settlingTime)
+	r.locked(r.checkAtEnd)
+}
+
+// untilSettled returns how much longer the faults last, and the clients may then take to tidy up.
+func (r *planRun) untilSettled() time.Duration {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	end := r.troubledUntil()
+	for _, f := range r.Faults {
+		end = max(end, f.At+f.Span+aimingTime)
+	}
+	for _, v := range r.visits {
+		end = max(end, min(v.leftAt, r.now()))
+	}
+	return end + settlingTime + ms - r.now()
+}
+
+func (r *planRun) open(index int) *planClient {
+	c := &planClient{plannedClient: r.Clients[index], index: index}
+	var models []*redis.Client
+	for _, server := range r.servers {
+		path := newPlanPath(c, server)
+		c.paths = append(c.paths, path)
+		dial := func(ctx context.Context, _, _ string) (net.Conn, error) { return path.dial(ctx, "unix", server.socket) }
+		model := redis.NewClient(&redis.Options{Addr: server.socket, Dialer: dial, MaintNotificationsConfig: withoutLookup()})
+		defer model.Close()
+		models = append(models, model)
+	}
+	settings := []ClientOption{WithLogger(slog.New(slog.DiscardHandler))}
+	if r.Setup == "replicas" {
+		settings = append(settings, WithReplicas(1))
+	}
+	if first := models[0].Options(); r.Setup == "quorum" {
+		c.Client = must(OpenQuorum(models, settings...))
+	} else {
+		c.Client = must(Open(redis.UniversalOptions{Addrs: []string{first.Addr}, Dialer: first.Dialer, PoolSize: c.PoolSize}, settings...))
+	}
+	for options := range r.Options {
+		c.batchers = append(c.batchers, r.newBatcher(c, options))
+	}
+	return c
+}
+
+func (r *planRun) close(c *planClient) {
+	r.locked(func() {
+		r.tell("%v closes", c)
+		c.isClosed = true
+	})
+	err := c.Close()
+	r.locked(func() { r.recordClose(c, err) })
+}
+
+func (r *planRun) closeAll() {
+	r.locked(r.check)
+	together(len(r.clients), func(index int) { r.close(r.clients[index]) })
+}
+
+func (r *planRun) now() time.Duration { return time.Since(r.began) }
+
+func (r *planRun) locked(action func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	action()
+}
+
+// after runs an action under r.mu once the span has passed.
+func (r *planRun) after(span time.Duration, action func()) {
+	time.AfterFunc(span, func() { r.locked(action) })
+}
+
+// planEvent is a line of the story. It is formatted only if a rule is broken.
+type planEvent struct {
+	at     time.Duration
+	format string
+	args   []any
+}
+
+// tell adds a line to the story, which ends at the first breach. It needs r.mu.
+func (r *planRun) tell(format string, args ...any) {
+	if r.broken == "" {
+		r.events = append(r.events, planEvent{r.now(), format, args})
+	}
+}
+
+// story returns the events, with scripts by their names, and with short tokens and replies.
+func (r *planRun) story() string {
+	var names []string
+	for _, name := range must(fs.Glob(scripts.Files, "*.lua")) {
+		text := string(must(scripts.Files.ReadFile(name)))
+		names = append(names, "evalsha "+redis.NewScript(text).Hash(), name, "eval "+text, name)
+	}
+	names = append(names, wire.SharedValue, "shared")
+	byName := strings.NewReplacer(names...)
+	noise := regexp.MustCompile(`(\r\n)?[$*]\d+\r\n|\r\n|\{t\}\w:tenure:\S+ `)
+	secret := regexp.MustCompile(`([0-9a-f]{6})[0-9a-f]{26}|(tenure:\w{4})\w+:2`)
+	var story strings.Builder
+	for _, event := range r.events {
+		line := byName.Replace(fmt.Sprintf(event.format, event.args...))
+		line = secret.ReplaceAllString(noise.ReplaceAllString(line, " "), "$1$2")
+		fmt.Fprintf(&story, "%10.4f %.300s\n", event.at.Seconds(), line)
+	}
+	return story.String()
+}
+
+// must is for errors of the test's own files and sockets, which no plan can cause.
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
