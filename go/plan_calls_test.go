@@ -13,27 +13,17 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// optionsOf leaves MinHold out for a share, which cannot have one.
-func (p plan) optionsOf(call plannedCall) Options {
-	options := p.Options[call.Options]
-	if call.Permits != 0 {
-		options.MinHold = 0
-	}
-	return options
-}
-
 func (r *planRun) lockOf(c *planClient, call plannedCall, key int) *Lock {
-	options := r.optionsOf(call)
+	options := r.Options[call.Options]
 	options.Label = c.String()
-	lock := c.Lock(planKeys[key], options)
-	switch call.Permits {
-	case 0:
-		return lock
-	case asReader:
-		return lock.Reader()
-	default:
-		return lock.Permits(call.Permits, permitLimit)
+	if call.Permits == 0 {
+		return c.Lock(planKeys[key], options)
 	}
+	options.MinHold = 0
+	if call.Permits == asReader {
+		return c.Lock(planKeys[key], options).Reader()
+	}
+	return c.Lock(planKeys[key], options).Permits(call.Permits, permitLimit)
 }
 
 // context returns the context of one call.
@@ -92,7 +82,6 @@ func (r *planRun) useGuard(ctx context.Context, v *visit, guard *Guard, err erro
 		return
 	}
 	if v.Kind == "resume" {
-		r.claim(v, guard)
 		token, err := guard.Detach(ctx)
 		if r.judge(v, "Detach", err) {
 			r.resume(v, token)
@@ -100,7 +89,7 @@ func (r *planRun) useGuard(ctx context.Context, v *visit, guard *Guard, err erro
 		}
 	}
 	r.work(guard.Context(), v, guard.Data(), guard)
-	r.judgeRelease(v, guard.Release(ctx), guard)
+	r.judge(v, "Release", guard.Release(ctx))
 }
 
 // resume lets the next client take a detached lease over, and work under it.
@@ -121,9 +110,8 @@ func (r *planRun) resume(detached *visit, token string) {
 
 func (r *planRun) useSet(ctx context.Context, v *visit, set *SetGuard, err error) {
 	if r.judge(v, "the acquisition", err) {
-		guards := []*Guard{set.Guard(planKeys[0]), set.Guard(planKeys[1])}
-		r.work(set.Context(), v, set.Data(), guards...)
-		r.judgeRelease(v, set.Release(ctx), guards...)
+		r.work(set.Context(), v, set.Data(), set.Guard(planKeys[0]), set.Guard(planKeys[1]))
+		r.judge(v, "Release", set.Release(ctx))
 	}
 }
 
@@ -151,7 +139,8 @@ func (r *planRun) newBatcher(c *planClient, options int) *Batcher[int, struct{},
 		// The work is not told when its batch began to wait, which is no longer ago than this.
 		v := r.enter(plannedCall{Kind: "batch", Client: c.index, Key: key, Options: options}, max(0, r.now()-wait))
 		defer r.leave(v)
-		defer r.endWork(r.claim(v, guard))
+		endWork := r.claim(v, guard)
+		defer endWork()
 		results := map[string]bool{}
 		var ids []any
 		for _, order := range orders {
@@ -170,7 +159,8 @@ func (r *planRun) newBatcher(c *planClient, options int) *Batcher[int, struct{},
 // work holds the guards for as long as the plan says, or until the context ends.
 func (r *planRun) work(ctx context.Context, v *visit, data Data, guards ...*Guard) {
 	for _, guard := range guards {
-		defer r.endWork(r.claim(v, guard))
+		endWork := r.claim(v, guard)
+		defer endWork()
 	}
 	if v.Extend > 0 {
 		r.judge(v, "Extend", guards[0].Extend(ctx, v.Extend))

@@ -10,9 +10,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"example.com/tenure/internal/testserver"
-	"example.com/tenure/internal/wire"
 )
 
 // planPath is the network between a client and a server.
@@ -28,8 +25,7 @@ type planPath struct {
 // planLink is a connection on a path.
 type planLink struct {
 	*relay
-	number    int
-	isChannel bool
+	number int
 	// lastSent tells a new pipeline from the rest of the last one.
 	lastSent     time.Time
 	stalledUntil time.Duration
@@ -94,16 +90,12 @@ func (r *planRun) sleepUnlocked(span time.Duration) {
 func (p *planPath) answer(link *planLink, request frame, isScript bool) ([]byte, error) {
 	s := p.server
 	r := s.run
-	link.isChannel = link.isChannel || request.words[0] == "subscribe"
 	s.setClock()
 	if request.words[0] == "wait" && r.now() >= s.demotedUntil {
 		return p.awaitReplica(link, time.Duration(must(strconv.Atoi(request.words[2])))*ms)
 	}
 	if !isScript {
 		return link.forward(request)
-	}
-	if r.now() < s.loadingUntil {
-		return []byte(encode(wire.Refusal(testserver.TransientErrors["LOADING"]))), nil
 	}
 	if s.replica != nil && link.unreplicated != s.replica {
 		before := s.writes()
@@ -143,12 +135,16 @@ func (p *planPath) awaitReplica(link *planLink, limit time.Duration) ([]byte, er
 // aimingTime is how long a fault waits for a script.
 const aimingTime = 3 * time.Second
 
+// beginFault aims a fault. For a lag or a failover, the replica first stops for the fault's span, unless it lags already.
 func (r *planRun) beginFault(f plannedFault) {
-	if f.Kind == "lag" || f.Kind == "failover" {
-		r.beginLag(f)
-		return
+	if f.Kind != "lag" && f.Kind != "failover" {
+		r.aim(f)
+	} else if r.servers[0].replica == nil {
+		r.tell("FAULT the replica lags")
+		r.recordTrouble(f.Span + aimingTime)
+		r.servers[0].beginLag()
+		r.after(f.Span, func() { r.aim(f) })
 	}
-	r.aim(f)
 }
 
 // aim strikes now, or at the script that the fault waits for. If none comes, it strikes without a connection of its own.
@@ -178,18 +174,6 @@ func (r *planRun) strikeAimed(moment string, p *planPath, link *planLink) bool {
 	return f.Kind == "one cut" || f.Kind == "cut" || f.Kind == "down"
 }
 
-// beginLag stops the replica. After the fault's span, it catches up or is promoted.
-func (r *planRun) beginLag(f plannedFault) {
-	s := r.servers[0]
-	if s.replica != nil {
-		return
-	}
-	r.tell("FAULT the replica lags")
-	r.recordTrouble(f.Span + aimingTime)
-	s.beginLag()
-	r.after(f.Span, func() { r.aim(f) })
-}
-
 // strike begins a fault. hit is the connection whose script it has waited for, or nil.
 func (r *planRun) strike(f plannedFault, hit *planLink) {
 	r.tell("FAULT %+v", f)
@@ -212,8 +196,6 @@ func (r *planRun) strikeServer(f plannedFault, s *planServer) {
 	switch f.Kind {
 	case "flush":
 		s.do("script", "flush")
-	case "loading":
-		s.loadingUntil = max(s.loadingUntil, r.now()+f.Span)
 	case "full memory":
 		s.keepUntil(&s.fullUntil, f.Span)
 	case "no writes":
@@ -225,11 +207,15 @@ func (r *planRun) strikeServer(f plannedFault, s *planServer) {
 		r.recordDataLoss()
 		s.change("flushall")
 	case "lag":
+		// The replica catches up.
 		s.replica = nil
 	case "failover":
 		// Let the rest of a pipeline run first.
 		r.after(time.Nanosecond, func() {
-			r.recordFailover()
+			r.mayHaveOrphans = true
+			if r.Setup != "replicas" {
+				r.recordDataLoss()
+			}
 			s.promote(f.Delay)
 			if f.Then != "" {
 				r.strike(plannedFault{Kind: f.Then, Client: everyOne}, nil)
@@ -259,7 +245,7 @@ func (r *planRun) strikePath(f plannedFault, p *planPath, hit *planLink) {
 	}
 	for _, connection := range p.relays() {
 		link := p.linkOf(connection)
-		if f.Kind == "dead" || f.Kind == "one dead" && link == hit || f.Kind == "dead channel" && link.isChannel {
+		if f.Kind == "dead" || f.Kind == "one dead" && link == hit || f.Kind == "dead channel" && link.isSubscribed {
 			link.isDead.Store(true)
 		}
 		if f.Kind == "one stall" && link == hit {

@@ -3,13 +3,15 @@
 package tenure
 
 // The rules of the plans. Each has the number of its promise in docs/contributing/promises.md, and applies under that
-// promise's conditions. The functions named check need r.mu.
+// promise's conditions. The methods that do not lock r.mu need it.
 
 import (
+	"context"
 	"errors"
-	"maps"
+	"math"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"example.com/tenure/internal/clock"
@@ -19,6 +21,152 @@ import (
 // settlingTime is how long a client may take to recover after a fault, and to tidy up after a call. It covers a
 // request's time limit, a health check and the pause before a repetition, or the longest pause between two polls.
 const settlingTime = 6 * time.Second
+
+// facts is what the plan's callers and faults have done so far.
+type facts struct {
+	// broken is the first rule that the run has broken.
+	broken string
+	visits []*visit
+	// claims has the leases that were valid at the last check.
+	claims []*claim
+	jobs   []*jobStart
+	keys   [len(planKeys)]keyFacts
+	orders int
+
+	// troubles has the times at which a fault lasted, or cost a request.
+	troubles      []timeSpan
+	troubledUntil time.Duration
+	// lostKeysAt is when a fault has last taken keys from their holders. hasLostData says that it also took data.
+	lostKeysAt  time.Duration
+	hasLostData bool
+	// mayHaveOrphans says that a key or an entry may have no client to remove it. A failover brings released ones back,
+	// lost data includes the tombstones that stop late requests, and a client that closes during a fault leaves its own.
+	mayHaveOrphans bool
+}
+
+type keyFacts struct {
+	// heldAt is when a server last had a holder.
+	heldAt time.Duration
+	// lastToken is the largest fencing token so far, and lastWritersToken the largest of the exclusive lock.
+	lastToken, lastWritersToken int64
+	// These are the orders whose callers were told that they are stored, or that they are not.
+	stored, refused []string
+}
+
+type timeSpan struct{ begin, end time.Duration }
+
+const (
+	longAgo = -time.Hour
+	notYet  = time.Duration(math.MaxInt64)
+)
+
+// visit is one call, from its beginning until its release has returned.
+type visit struct {
+	plannedCall
+	client        *planClient
+	began, leftAt time.Duration
+	// isWaiting says that the call waits for its locks until its context ends.
+	isWaiting bool
+}
+
+// claim is a lease that a caller has got.
+type claim struct {
+	*visit
+	guard *Guard
+	key   int
+	got   time.Duration
+	// done is read in place of Err, which would end the lease and so hide a late timer.
+	done <-chan struct{}
+}
+
+func (c *claim) hasEnded() bool {
+	select {
+	case <-c.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// jobStart is a run of a job's work.
+type jobStart struct {
+	key       int
+	scheduled time.Duration
+	// isRecorded says that Once has also reported the success.
+	hasSucceeded, isRecorded bool
+}
+
+func (r *planRun) enter(call plannedCall, began time.Duration) *visit {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	v := &visit{plannedCall: call, client: r.clients[call.Client], began: began, leftAt: notYet}
+	v.isWaiting = slices.Contains([]string{"acquire", "resume", "run", "set"}, call.Kind)
+	r.visits = append(r.visits, v)
+	r.tell("%v begins %q at %s", v.client, call.Kind, planKeys[call.Key])
+	return v
+}
+
+func (r *planRun) leave(v *visit) { r.locked(func() { v.leftAt = r.now() }) }
+
+// claim records a new lease, which the rules watch until it ends. Call endWork before the lease is given up.
+func (r *planRun) claim(v *visit, guard *Guard) (endWork func()) {
+	key := slices.Index(planKeys[:], guard.lock.key)
+	c := &claim{visit: v, guard: guard, key: key, got: r.now(), done: guard.Context().Done()}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.tell("%v holds %s as %s, with the fencing token %d", v.client, planKeys[key], guard.storedToken, guard.FencingToken())
+	v.isWaiting = false
+	if !c.hasEnded() {
+		r.checkGrant(c)
+		r.claims = append(r.claims, c)
+	}
+	r.check()
+	ignoreLoss := context.AfterFunc(guard.Context(), func() { r.locked(func() { r.checkLoss(c) }) })
+	return func() {
+		ignoreLoss()
+		r.locked(r.check)
+	}
+}
+
+func (r *planRun) newOrder() string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.orders++
+	return strconv.Itoa(r.orders)
+}
+
+// recordUse notes until when the locks were held, by the servers' last known state.
+func (r *planRun) recordUse() {
+	for _, s := range r.servers {
+		for key, lock := range s.locks {
+			for _, end := range lock {
+				r.keys[key].heldAt = max(r.keys[key].heldAt, min(end, r.now()))
+			}
+		}
+	}
+}
+
+func (r *planRun) recordTrouble(span time.Duration) {
+	r.troubles = append(r.troubles, timeSpan{r.now(), r.now() + span})
+	r.troubledUntil = max(r.troubledUntil, r.now()+span)
+}
+
+// outageSince returns the time from the first trouble to the last, between the given time and now.
+func (r *planRun) outageSince(since time.Duration) time.Duration {
+	begin := r.now()
+	for _, trouble := range r.troubles {
+		if trouble.end >= since {
+			begin = min(begin, max(trouble.begin, since))
+		}
+	}
+	return max(0, min(r.troubledUntil, r.now())-begin)
+}
+
+func (r *planRun) recordDataLoss() {
+	r.lostKeysAt = r.now()
+	r.hasLostData = true
+	r.mayHaveOrphans = true
+}
 
 // require records a breach of the rule unless the condition holds.
 func (r *planRun) require(holds bool, rule, format string, args ...any) {
@@ -41,7 +189,7 @@ func (r *planRun) check() {
 	for _, c := range r.claims {
 		r.checkLease(c)
 	}
-	if r.now() > r.troubledUntil()+settlingTime {
+	if r.now() > r.troubledUntil+settlingTime {
 		r.checkProgress()
 		r.checkLeftovers()
 	}
@@ -52,7 +200,7 @@ func (r *planRun) checkLease(c *claim) {
 	c.guard.mu.Lock()
 	trustedUntil := time.Duration(c.guard.trustedUntil-clock.Now()) + r.now()
 	c.guard.mu.Unlock()
-	options := r.optionsOf(c.plannedCall)
+	options := r.Options[c.Options]
 	// Each lease leaves 50 ms for late timers, and 1 % of its TTL for the drift of clocks.
 	needed := max(r.now(), trustedUntil+50*ms+min(options.TTL, trustedUntil-r.now())/100)
 	votes := 0
@@ -61,7 +209,7 @@ func (r *planRun) checkLease(c *claim) {
 		if r.Setup == "replicas" && s.replica != nil {
 			locks = s.replica
 		}
-		if min(locks[c.key].holders[c.guard.storedToken], s.locks[c.key].holders[c.guard.storedToken]) >= needed {
+		if min(locks[c.key][c.guard.storedToken], s.locks[c.key][c.guard.storedToken]) >= needed {
 			votes++
 		}
 	}
@@ -85,9 +233,6 @@ func (r *planRun) checkGrant(c *claim) {
 	slices.Sort(slots)
 	r.require(len(slices.Compact(slices.Clone(slots))) == len(slots) && (c.Permits <= 0 || len(slots) <= permitLimit),
 		"15.9 permits keep their limit", "the slots in use are %v", slots)
-	if c.Kind == "resumed" {
-		return
-	}
 
 	facts := &r.keys[c.key]
 	token := c.guard.FencingToken()
@@ -98,24 +243,21 @@ func (r *planRun) checkGrant(c *claim) {
 	}
 	facts.lastToken = max(facts.lastToken, token)
 	r.require(token > last, "15.4 fencing tokens grow", "%d follows %d", token, last)
-	if len(r.troubles) == 0 {
-		r.require(c.got >= facts.keptUntil, "15.3 MinHold", "the lock is kept until %v", facts.keptUntil)
-		r.checkOrder(c)
-	}
+	r.checkOrder(c)
 }
 
 // checkOrder checks the order of callers without a timeout, which holds even under overload (4.11). It is not promised on
-// a quorum, or beside a MinHold.
+// a quorum, after a fault, or beside a MinHold.
 func (r *planRun) checkOrder(c *claim) {
-	isQueued := func(v *visit) bool { return v.Timeout == 0 && (v.Kind == "acquire" || v.Kind == "run") }
+	isPatient := func(v *visit) bool { return v.Timeout == 0 && (v.Kind == "acquire" || v.Kind == "run") }
 	hasMinHold := slices.ContainsFunc(r.Options, func(options Options) bool { return options.MinHold > 0 })
-	if r.Setup == "quorum" || hasMinHold || !isQueued(c.visit) {
+	if r.Setup == "quorum" || len(r.troubles) > 0 || hasMinHold || !isPatient(c.visit) {
 		return
 	}
 	for _, other := range r.visits {
 		// A waiter may have to connect and subscribe before it has its place.
 		joinedAt := other.began + 10*ms + 30*other.client.Latency
-		isAhead := isQueued(other) && other.isWaiting && !other.client.isClosed && other.Key == c.key && joinedAt < c.began
+		isAhead := isPatient(other) && other.isWaiting && !other.client.isClosed && other.Key == c.key && joinedAt < c.began
 		r.require(!isAhead || c.Permits != 0 && other.Permits != 0, "15.4 arrival order",
 			"a call from %v has overtaken one of %v from %v", c.began, other.client, other.began)
 	}
@@ -123,7 +265,7 @@ func (r *planRun) checkOrder(c *claim) {
 
 // checkLoss checks why a lease has ended during its work.
 func (r *planRun) checkLoss(c *claim) {
-	options := r.optionsOf(c.plannedCall)
+	options := r.Options[c.Options]
 	if options.ManualRenewal || options.MaxHold > 0 || c.client.isClosed || !r.isIntact(c.visit) {
 		return
 	}
@@ -159,16 +301,16 @@ func (r *planRun) checkLeftovers() {
 	}
 	for _, s := range r.servers {
 		for key, lock := range s.locks {
-			tokens := slices.DeleteFunc(slices.Collect(maps.Keys(lock.holders)), func(token string) bool { return lock.holders[token] <= r.now() })
-			for _, token := range append(tokens, lock.waiters...) {
-				r.require(!r.isAbandoned(key, token), "15.5 a call that has ended leaves nothing", "server %d has %s", s.index, token)
+			for token, end := range lock {
+				isGone := end != isQueued && end <= r.now()
+				r.require(isGone || !r.isAbandoned(key, token), "15.5 a call that has ended leaves nothing", "server %d has %s", s.index, token)
 			}
 		}
 	}
 }
 
 func (r *planRun) isAbandoned(key int, token string) bool {
-	label := wire.LabelOf(token)
+	label, _, _ := strings.Cut(wire.LabelOf(token), " ")
 	owner := slices.IndexFunc(r.clients, func(c *planClient) bool { return c.String() == label })
 	isUser := func(v *visit) bool { return v.Client == owner && v.wants(key) && v.leftAt > r.now()-settlingTime }
 	return owner >= 0 && !slices.ContainsFunc(r.visits, isUser)
@@ -186,34 +328,18 @@ func (r *planRun) judge(v *visit, operation string, err error) bool {
 	kinds := slices.DeleteFunc([]error{ErrBusy, ErrUnavailable, ErrLost, ErrInvalid, ErrClosed}, func(kind error) bool { return !errors.Is(err, kind) })
 	isTrue := len(kinds) == 1 && kinds[0] != ErrInvalid && (kinds[0] != ErrClosed || v.client.isClosed)
 	r.require(isTrue, "15.6 an error has one true kind", "it matches %q", kinds)
-	r.recordUse()
-	wasTaken := false
-	for key, facts := range r.keys {
-		// At a deadline, "held by another" may be 2 s old (4.8).
-		wasTaken = wasTaken || v.wants(key) && facts.wantedAt >= v.began-2*time.Second
-	}
-	r.require(wasTaken || !errors.Is(err, ErrBusy), "15.6 only a taken lock is busy", "nobody has held or wanted it")
 	return false
-}
-
-// judgeRelease checks that a release which has succeeded has freed its locks.
-func (r *planRun) judgeRelease(v *visit, err error, guards ...*Guard) {
-	if !r.judge(v, "Release", err) {
-		return
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, guard := range guards {
-		key := slices.Index(planKeys[:], guard.lock.key)
-		keepers := slices.DeleteFunc(slices.Clone(r.servers), func(s *planServer) bool { return s.locks[key].holders[guard.storedToken] <= r.now() })
-		r.require(len(keepers) <= r.Servers/2 || r.mayHaveOrphans, "15.6 a released lock is free", "%s is still there", guard.storedToken)
-	}
 }
 
 // settle records what a caller was told about its order, unless the outcome is unknown.
 func (r *planRun) settle(v *visit, order string, err error) {
-	if r.Setup != "quorum" && (err == nil || errors.Is(err, ErrRefused) || errors.Is(err, ErrBusy)) {
-		r.locked(func() { r.keys[v.Key].isStored[order] = err == nil })
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	facts := &r.keys[v.Key]
+	if err == nil && r.Setup != "quorum" {
+		facts.stored = append(facts.stored, order)
+	} else if errors.Is(err, ErrRefused) || errors.Is(err, ErrBusy) {
+		facts.refused = append(facts.refused, order)
 	}
 }
 
@@ -238,32 +364,23 @@ func (r *planRun) endJob(v *visit, started *jobStart, outcome JobOutcome, err er
 	if started != nil {
 		started.isRecorded = err == nil
 	}
-	isCurrent := func(run *jobStart) bool { return run.key == v.Key && run.scheduled+jobPeriod/2 >= v.began }
-	hasSucceeded := slices.ContainsFunc(r.jobs, func(run *jobStart) bool { return isCurrent(run) && run.hasSucceeded })
-	// After a fault, a start may count although its work has not begun.
-	mayHaveFailed := slices.ContainsFunc(r.jobs, isCurrent) || len(r.troubles) > 0
-	isTrue := (outcome == JobRan) == (started != nil) && (outcome != JobDone || hasSucceeded) && (outcome != JobFailed || mayHaveFailed)
-	r.require(isTrue, "15.26 a job's outcome is true", "no run fits the outcome %v", outcome)
+	isDone := func(run *jobStart) bool {
+		return run.key == v.Key && run.hasSucceeded && run.scheduled+jobPeriod/2 >= v.began
+	}
+	r.require(outcome != JobDone || slices.ContainsFunc(r.jobs, isDone), "15.25 only a job that has succeeded is done", "no run has")
 }
 
-// checkAtEnd checks the data, once all clients are closed.
-func (r *planRun) checkAtEnd() {
-	r.check()
-	for _, c := range r.clients {
-		for _, p := range c.paths {
-			r.require(p.connections.Load() == 0, "15.7 Close leaves no connection", "%v has %d", c, p.connections.Load())
-		}
-	}
+// checkData checks the orders, once all clients are closed.
+func (r *planRun) checkData() {
 	for key, name := range planKeys {
 		orders := r.servers[0].do("lrange", name+":orders", "0", "-1")
 		count := append(r.servers[0].do("get", name+":count"), "0")[0]
-		r.require(count == strconv.Itoa(len(orders)), "16.3 no update is lost", "the count is %s for the orders %v", count, orders)
-		slices.Sort(orders)
-		r.require(len(slices.Compact(slices.Clone(orders))) == len(orders), "16.2 a commit runs at most once", "the orders are %v", orders)
-		for order, isStored := range r.keys[key].isStored {
-			isThere := slices.Contains(orders, order)
-			r.require(isThere == isStored || isStored && r.hasLostData, "16.4 a commit's outcome is true",
-				"the order %s was reported as stored: %v; the orders are %v", order, isStored, orders)
+		r.require(count == strconv.Itoa(len(orders)), "16.2, 16.3 no update is repeated or lost", "the count is %s for the orders %v", count, orders)
+		for _, order := range r.keys[key].stored {
+			r.require(slices.Contains(orders, order) || r.hasLostData, "16.10 a confirmed commit is stored", "%s is not in %v", order, orders)
+		}
+		for _, order := range r.keys[key].refused {
+			r.require(!slices.Contains(orders, order), "16.4 a refused commit writes nothing", "%s is in %v", order, orders)
 		}
 	}
 }

@@ -35,7 +35,7 @@ type planRun struct {
 	servers []*planServer
 	// aimed has the faults that wait for a script.
 	aimed  []*plannedFault
-	events []planEvent
+	events []string
 	facts
 }
 
@@ -53,22 +53,22 @@ type planClient struct {
 func (c *planClient) String() string { return fmt.Sprint("client", c.index) }
 
 // run plays a plan on the virtual time and the network of the written scenarios.
-func (l *planLab) run(t *testing.T, p plan) (r *planRun) {
+func (l planLab) run(t *testing.T, p plan) (r *planRun) {
 	// Virtual time stands still while a goroutine spins or waits for a mutex.
 	watchdog := time.AfterFunc(5*time.Minute, func() {
 		debug.SetTraceback("all")
 		panic("time stands still in the plan " + p.String())
 	})
 	defer watchdog.Stop()
-	r = &planRun{plan: p, facts: newFacts()}
+	r = &planRun{plan: p, facts: facts{lostKeysAt: longAgo, troubledUntil: longAgo}}
 	defer func() {
 		// A bubble panics if a goroutine outlasts it.
 		if cause := recover(); cause != nil {
 			r.broken = "15.7 Close leaves no goroutine"
-			r.events = append(r.events, planEvent{format: "%v", args: []any{cause}})
+			r.events = append(r.events, fmt.Sprint(cause))
 		}
 	}()
-	runWorld(t, redis.UniversalOptions{Addrs: []string{l.sockets[0]}}, func(w *world) {
+	runWorld(t, redis.UniversalOptions{Addrs: []string{l[0].socket}}, func(w *world) {
 		r.world = w
 		r.began = time.Now()
 		for index := range p.Servers {
@@ -83,17 +83,16 @@ func (l *planLab) run(t *testing.T, p plan) (r *planRun) {
 }
 
 func (r *planRun) play() {
-	var timers []*time.Timer
 	for _, f := range r.Faults {
 		r.after(f.At, func() { r.beginFault(f) })
 	}
 	for _, c := range r.clients {
 		if c.CloseAt > 0 {
-			timers = append(timers, time.AfterFunc(c.CloseAt, func() { r.close(c) }))
+			time.AfterFunc(c.CloseAt, func() { r.close(c) })
 		}
 	}
 	// All work ends within a few minutes. After that, the rules have a last look, and Close ends the calls that hang.
-	timers = append(timers, time.AfterFunc(15*time.Minute, r.closeAll))
+	time.AfterFunc(15*time.Minute, r.closeAll)
 	together(len(r.Calls), func(index int) {
 		call := r.Calls[index]
 		time.Sleep(call.At)
@@ -106,21 +105,18 @@ func (r *planRun) play() {
 	for wait := r.untilSettled(); wait > 0; wait = r.untilSettled() {
 		time.Sleep(wait)
 	}
-	for _, timer := range timers {
-		timer.Stop()
-	}
 	r.closeAll()
 	time.Sleep(settlingTime)
-	r.locked(r.checkAtEnd)
+	r.locked(r.checkData)
 }
 
 // untilSettled returns how much longer the faults last, and the clients may then take to tidy up.
 func (r *planRun) untilSettled() time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	end := r.troubledUntil()
+	end := r.troubledUntil
 	for _, f := range r.Faults {
-		end = max(end, f.At+f.Span+aimingTime)
+		end = max(end, f.At+aimingTime)
 	}
 	for _, v := range r.visits {
 		end = max(end, min(v.leftAt, r.now()))
@@ -160,7 +156,10 @@ func (r *planRun) close(c *planClient) {
 		c.isClosed = true
 	})
 	err := c.Close()
-	r.locked(func() { r.recordClose(c, err) })
+	r.locked(func() {
+		r.tell("%v: Close returns %v", c, err)
+		r.mayHaveOrphans = r.mayHaveOrphans || r.now() < r.troubledUntil+settlingTime
+	})
 }
 
 func (r *planRun) closeAll() {
@@ -181,36 +180,27 @@ func (r *planRun) after(span time.Duration, action func()) {
 	time.AfterFunc(span, func() { r.locked(action) })
 }
 
-// planEvent is a line of the story. It is formatted only if a rule is broken.
-type planEvent struct {
-	at     time.Duration
-	format string
-	args   []any
-}
-
 // tell adds a line to the story, which ends at the first breach. It needs r.mu.
 func (r *planRun) tell(format string, args ...any) {
 	if r.broken == "" {
-		r.events = append(r.events, planEvent{r.now(), format, args})
+		r.events = append(r.events, fmt.Sprintf("%10.4f ", r.now().Seconds())+fmt.Sprintf(format, args...))
 	}
 }
 
 // story returns the events, with scripts by their names, and with short tokens and replies.
 func (r *planRun) story() string {
-	var names []string
+	names := []string{wire.SharedValue, "shared"}
 	for _, name := range must(fs.Glob(scripts.Files, "*.lua")) {
 		text := string(must(scripts.Files.ReadFile(name)))
 		names = append(names, "evalsha "+redis.NewScript(text).Hash(), name, "eval "+text, name)
 	}
-	names = append(names, wire.SharedValue, "shared")
 	byName := strings.NewReplacer(names...)
 	noise := regexp.MustCompile(`(\r\n)?[$*]\d+\r\n|\r\n|\{t\}\w:tenure:\S+ `)
 	secret := regexp.MustCompile(`([0-9a-f]{6})[0-9a-f]{26}|(tenure:\w{4})\w+:2`)
 	var story strings.Builder
 	for _, event := range r.events {
-		line := byName.Replace(fmt.Sprintf(event.format, event.args...))
-		line = secret.ReplaceAllString(noise.ReplaceAllString(line, " "), "$1$2")
-		fmt.Fprintf(&story, "%10.4f %.300s\n", event.at.Seconds(), line)
+		line := noise.ReplaceAllString(byName.Replace(event), " ")
+		fmt.Fprintf(&story, "%.300s\n", secret.ReplaceAllString(line, "$1$2"))
 	}
 	return story.String()
 }

@@ -5,6 +5,7 @@ package tenure
 // Runs plans, and shrinks one that breaks a rule. docs/contributing/go-plans.md has the commands.
 
 import (
+	"cmp"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -25,7 +26,11 @@ func TestRandomPlans(t *testing.T) {
 	l := newPlanLab(t)
 	planOf := randomPlan
 	if *planFile != "" {
-		saved := readPlan(t, *planFile)
+		var saved plan
+		text, err := os.ReadFile(*planFile)
+		if err := cmp.Or(err, json.Unmarshal(text, &saved)); err != nil || len(saved.Calls) == 0 {
+			t.Fatalf("%s holds no plan with a call: %v", *planFile, err)
+		}
 		planOf = func(uint64) plan { return saved }
 	}
 	began := time.Now()
@@ -34,71 +39,36 @@ func TestRandomPlans(t *testing.T) {
 		seed := *planSeed + count
 		if run := l.run(t, planOf(seed)); run.broken != "" {
 			t.Errorf("plan %d, with the seed %d, breaks %q after %v", count+1, seed, run.broken, time.Since(began).Round(time.Second))
-			t.Fatal(l.shrink(t, run).report(t))
+			run = l.shrink(t, run)
+			file := must(os.CreateTemp("", "tenure-plan-*.json"))
+			defer file.Close()
+			must(fmt.Fprintln(file, run.plan))
+			t.Fatalf("\n%s\n%s\nTo replay this plan: go test -run %s -plans 30 -plans.replay %s", run.story(), run.plan, t.Name(), file.Name())
 		}
 	}
 	t.Logf("%d plans from the seed %d have passed in %v", count, *planSeed, time.Since(began).Round(time.Second))
 }
 
-func readPlan(t *testing.T, path string) (p plan) {
-	file, err := os.Open(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer file.Close()
-	decoder := json.NewDecoder(file)
-	decoder.DisallowUnknownFields()
-	if err := decoder.Decode(&p); err != nil {
-		t.Fatalf("%s holds no plan: %v", path, err)
-	}
-	return p
-}
-
 func (p plan) String() string { return string(must(json.Marshal(p))) }
 
-// report saves the run's plan in a file, and returns its story.
-func (r *planRun) report(t *testing.T) string {
-	file := must(os.CreateTemp("", "tenure-plan-*.json"))
-	defer file.Close()
-	must(fmt.Fprintln(file, r.plan))
-	return fmt.Sprintf("\n%s\nThe plan is\n%s\nTo replay it: go test -run %s -plans 30 -plans.replay %s", r.story(), r.plan, t.Name(), file.Name())
-}
-
 // shrink returns a run that breaks the same rule, and whose plan has no part that is not needed for that.
-func (l *planLab) shrink(t *testing.T, run *planRun) *planRun {
-	for hasShrunk := true; hasShrunk; {
-		hasShrunk = false
-		for i := 0; i < len(run.smaller()); {
-			if again := l.reproduce(t, run.smaller()[i], run.broken); again != nil {
-				run = again
-				hasShrunk = true
-			} else {
-				i++
+func (l planLab) shrink(t *testing.T, run *planRun) *planRun {
+	for _, smaller := range run.smaller() {
+		// A plan fixes neither the order of goroutines nor the client's jitter, so each gets several runs.
+		for range 3 {
+			if again := l.run(t, smaller); again.broken == run.broken {
+				return l.shrink(t, again)
 			}
 		}
 	}
 	return run
 }
 
-// reproduce returns a run that breaks the rule, or nil. It makes several, since a plan fixes neither the order of
-// goroutines nor the client's jitter.
-func (l *planLab) reproduce(t *testing.T, p plan, rule string) *planRun {
-	for range 3 {
-		if run := l.run(t, p); run.broken == rule {
-			return run
-		}
-	}
-	return nil
-}
-
 // smaller returns the plans that lack one part of this one.
 func (p plan) smaller() (plans []plan) {
 	add := func(change func(*plan)) {
-		q := p
-		q.Clients = slices.Clone(p.Clients)
-		q.Options = slices.Clone(p.Options)
-		q.Calls = slices.Clone(p.Calls)
-		q.Faults = slices.Clone(p.Faults)
+		var q plan
+		must(0, json.Unmarshal([]byte(p.String()), &q))
 		change(&q)
 		if q.String() != p.String() {
 			plans = append(plans, q)

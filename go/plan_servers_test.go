@@ -9,34 +9,101 @@ package tenure
 
 import (
 	"bufio"
+	"fmt"
 	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
+	"unsafe"
 
 	"example.com/tenure/internal/testserver"
 	"example.com/tenure/internal/wire"
 )
 
-// planLab has the servers that all plans of a test use, with a direct connection to each.
-type planLab struct {
-	clock   testserver.Clock
-	sockets []string
-	admins  []*bufio.ReadWriter
+// clockSource is a library that replaces a server's gettimeofday by a read of the file at PAGE. It also hides
+// /proc/cpuinfo. If Valkey 9 finds a steady cycle counter there, it calls gettimeofday only once a millisecond.
+const clockSource = `
+#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/time.h>
+
+int gettimeofday(struct timeval *now, void *zone) {
+    static volatile long long *page;
+    if (!page) page = mmap(0, 8, PROT_READ, MAP_SHARED, open(PAGE, O_RDONLY), 0);
+    long long micros = *page;
+    *now = (struct timeval){micros / 1000000, micros % 1000000};
+    return 0;
 }
 
-func newPlanLab(t *testing.T) *planLab {
-	clock, servers := testserver.StartOnClock(t, 5)
-	l := &planLab{clock: clock}
-	for _, server := range servers {
-		admin := must(net.Dial("unix", server.Socket))
+void *fopen64(const char *path, const char *mode) {
+    void *(*next)(const char *, const char *) = dlsym(RTLD_NEXT, "fopen64");
+    return strcmp(path, "/proc/cpuinfo") ? next(path, mode) : 0;
+}`
+
+// preloadClock lets the test's further servers read the returned number as their wall clock, in microseconds.
+func preloadClock(t *testing.T) *atomic.Int64 {
+	page := must(os.Create(filepath.Join(t.TempDir(), "clock")))
+	defer page.Close()
+	must(0, page.Truncate(8))
+	library := page.Name() + ".so"
+	compiler := exec.Command("cc", "-shared", "-fPIC", "-DPAGE="+strconv.Quote(page.Name()), "-o", library, "-x", "c", "-", "-ldl")
+	compiler.Stdin = strings.NewReader(clockSource)
+	if output, err := compiler.CombinedOutput(); err != nil {
+		testserver.Missing(t, fmt.Sprintf("a C compiler: %v %s", err, output))
+	}
+	t.Setenv("LD_PRELOAD", library)
+	mapped := must(syscall.Mmap(int(page.Fd()), 0, 8, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_SHARED))
+	return (*atomic.Int64)(unsafe.Pointer(&mapped[0]))
+}
+
+// planLab has the servers that all plans of a test use.
+type planLab []labServer
+
+type labServer struct {
+	clock  *atomic.Int64
+	socket string
+	// admin is a connection without faults.
+	admin *bufio.ReadWriter
+}
+
+func newPlanLab(t *testing.T) (l planLab) {
+	clock := preloadClock(t)
+	for range 5 {
+		clock.Store(planEpoch.UnixMicro())
+		socket := testserver.StartFor(t, "port 0", "hz 1", "loglevel warning").Socket
+		admin := must(net.Dial("unix", socket))
 		t.Cleanup(func() { admin.Close() })
-		l.sockets = append(l.sockets, server.Socket)
-		l.admins = append(l.admins, bufio.NewReadWriter(bufio.NewReader(admin), bufio.NewWriter(admin)))
+		l = append(l, labServer{clock, socket, bufio.NewReadWriter(bufio.NewReader(admin), bufio.NewWriter(admin))})
+	}
+	// Take many steps, since a server that only sometimes reads the clock would follow one.
+	for range 50 {
+		if seconds := clock.Add(1e6) / 1e6; l[0].send("time")[0] != fmt.Sprint(seconds) {
+			testserver.Missing(t, "a server that takes its time from a preloaded gettimeofday, such as Redis 7.0 on Linux")
+		}
 	}
 	return l
+}
+
+// send runs a command, and returns the strings of its reply.
+func (s labServer) send(words ...any) []string {
+	must(s.admin.WriteString(encode(words)))
+	must(0, s.admin.Flush())
+	var reply frame
+	must(0, reply.read(s.admin.Reader))
+	if reply.raw[0] == '-' {
+		panic(string(reply.raw))
+	}
+	return reply.words
 }
 
 // planEpoch is the servers' time when a plan begins. A bubble's own date would give fencing tokens of an unusual length,
@@ -44,12 +111,9 @@ func newPlanLab(t *testing.T) *planLab {
 var planEpoch = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 
 type planServer struct {
-	run    *planRun
-	index  int
-	clock  testserver.Clock
-	socket string
-	admin  *bufio.ReadWriter
-
+	labServer
+	run   *planRun
+	index int
 	// locks is the state after the last script.
 	locks lockStates
 	// replica is the state at the replica while that lags, and otherwise nil.
@@ -57,20 +121,19 @@ type planServer struct {
 	// failovers counts the promotions of the replica.
 	failovers int
 	// These are the ends of faults.
-	loadingUntil, fullUntil, refusingUntil, demotedUntil time.Duration
+	fullUntil, refusingUntil, demotedUntil time.Duration
 }
 
-type lockStates [len(planKeys)]struct {
-	// holders has when each lock token stops holding the lock or its share.
-	holders map[string]time.Duration
-	waiters []string
-}
+// lockStates has, for each key, when each lock token stops holding the lock or its share, or else isQueued.
+type lockStates [len(planKeys)]map[string]time.Duration
+
+const isQueued time.Duration = -1
 
 var serverIDs = regexp.MustCompile(`(?s)run_id:(\w+).*master_replid:(\w+)`)
 
 // newServer empties a server, and does what `tenure init` does.
-func (l *planLab) newServer(r *planRun, index int) *planServer {
-	s := &planServer{run: r, index: index, clock: l.clock, socket: l.sockets[index], admin: l.admins[index]}
+func (l planLab) newServer(r *planRun, index int) *planServer {
+	s := &planServer{labServer: l[index], run: r, index: index}
 	s.do("flushall")
 	ids := serverIDs.FindStringSubmatch(s.do("info", "server", "replication")[0])
 	s.do("set", wire.MarkerKey, openMarker(0, ids[2], ids[1]))
@@ -78,19 +141,11 @@ func (l *planLab) newServer(r *planRun, index int) *planServer {
 }
 
 // setClock must precede each command.
-func (s *planServer) setClock() { s.clock.Set(planEpoch.Add(s.run.now())) }
+func (s *planServer) setClock() { s.clock.Store(planEpoch.Add(s.run.now()).UnixMicro()) }
 
-// do runs a command without faults, and returns the strings of its reply.
 func (s *planServer) do(words ...any) []string {
 	s.setClock()
-	must(s.admin.WriteString(encode(words)))
-	var reply frame
-	must(0, s.admin.Flush())
-	must(0, reply.read(s.admin.Reader))
-	if reply.raw[0] == '-' {
-		panic(string(reply.raw))
-	}
-	return reply.words
+	return s.send(words...)
 }
 
 // observeScript returns a triple for each holder and waiter: the key's index, the lock token or the queue entry, and
@@ -116,19 +171,13 @@ return found`
 
 // observe reads the state of the locks.
 func (s *planServer) observe() {
-	var locks lockStates
-	for key := range locks {
-		locks[key].holders = map[string]time.Duration{}
-	}
+	locks := lockStates{{}, {}}
 	found := s.do("eval", observeScript, "2", planKeys[0], planKeys[1], wire.SharedValue)
 	for ; len(found) > 0; found = found[3:] {
-		lock := &locks[must(strconv.Atoi(found[0]))]
-		if found[2] == "" {
-			token, _, _ := strings.Cut(found[1], " ")
-			lock.waiters = append(lock.waiters, token)
-		} else {
-			last := must(strconv.ParseInt(found[2], 10, 64))
-			lock.holders[found[1]] = time.UnixMilli(last + 1).Sub(planEpoch)
+		lock := locks[must(strconv.Atoi(found[0]))]
+		lock[found[1]] = isQueued
+		if found[2] != "" {
+			lock[found[1]] = time.UnixMilli(must(strconv.ParseInt(found[2], 10, 64)) + 1).Sub(planEpoch)
 		}
 	}
 	s.run.recordUse()

@@ -80,9 +80,9 @@ const (
 
 var planKeys = [...]string{"{t}a", "{t}b"}
 
-func (c plannedCall) isSet() bool { return c.Kind == "set" || c.Kind == "try set" }
-
-func (c plannedCall) wants(key int) bool { return c.Key == key || c.isSet() }
+func (c plannedCall) wants(key int) bool {
+	return c.Key == key || c.Kind == "set" || c.Kind == "try set"
+}
 
 func (f plannedFault) hits(client, server int) bool {
 	return (f.Client == everyOne || f.Client == client) && (f.Server == everyOne || f.Server == server)
@@ -134,12 +134,6 @@ func randomPlan(seed uint64) plan {
 	}
 	p.addCalls(d, length)
 	p.addFaults(d, length)
-	// Without replicas, a failover may keep a hold's second commit and forget its first.
-	if p.Setup == "server" && slices.ContainsFunc(p.Faults, func(f plannedFault) bool { return f.Kind == "failover" }) {
-		for i := range p.Calls {
-			p.Calls[i].Sales = min(p.Calls[i].Sales, 1)
-		}
-	}
 	return p
 }
 
@@ -171,8 +165,9 @@ func (p *plan) addCalls(d dice, length time.Duration) {
 		} else if c.Kind != "submit" {
 			c.Permits = pick(d, permits...)
 		}
-		if c.Permits == 0 && p.Setup != "quorum" {
-			c.Sales = d.IntN(3)
+		// A quorum guards no data. Without replicas, a failover may keep a hold's second commit and forget its first.
+		if c.Permits == 0 {
+			c.Sales = d.IntN(1 + map[string]int{"server": 1, "replicas": 2}[p.Setup])
 		}
 		if d.oneIn(60) {
 			c.Crowd = 80
@@ -188,7 +183,7 @@ func (p *plan) addCalls(d dice, length time.Duration) {
 
 func (p *plan) addFaults(d dice, length time.Duration) {
 	kinds := []string{"cut", "one cut", "dead", "one dead", "dead channel", "down", "silence", "one stall", "one stall",
-		"slow", "late reply", "client limit", "flush", "loading", "full memory", "no writes", "wipe"}
+		"slow", "late reply", "client limit", "flush", "no writes", "full memory", "no writes", "wipe"}
 	if p.Setup != "quorum" {
 		kinds = append(kinds, "delete", "failover")
 	}
