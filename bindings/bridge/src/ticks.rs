@@ -95,7 +95,7 @@ mod tests {
             match (schedule(expression, "UTC"), expected.strip_prefix("refused: ")) {
                 (Ok(calendar), None) => assert_eq!(calendar.expression(), expected),
                 (Err(failure), Some(part)) => {
-                    assert!(failure.message.contains(part), "{failure:?}")
+                    assert!(failure.message.contains(part), "{failure:?}");
                 }
                 (result, _) => panic!("{case}: {result:?}"),
             }
