@@ -126,7 +126,11 @@ func TestOnlyAReleaseWhoseContextHasEndedIsATimeout(t *testing.T) {
 }
 
 func TestAllReadersAheadOfAWriterEnterAlthoughOthersHaveGivenUp(t *testing.T) {
-	const timeout, firstWrite, secondWriter = 2 * time.Second, 4200 * time.Millisecond, 4100 * time.Millisecond
+	// The first writer releases between two readers' deadlines. At a deadline, the readers' only queue entry may be
+	// passing to the next of them, and the order under overload then lets the second writer go first.
+	const timeout, firstWrite, secondWriter = 2 * time.Second, 4202 * time.Millisecond, 4100 * time.Millisecond
+	// A delayed attempt counts as a later arrival, and the attempts of all readers together take under 100 ms.
+	const lastReader = secondWriter - 200*time.Millisecond
 	withVirtualServerClock(t, func(w *world) {
 		readers, writers := w.user(), w.user()
 		guard := w.hold(writers.lock)
@@ -139,7 +143,7 @@ func TestAllReadersAheadOfAWriterEnterAlthoughOthersHaveGivenUp(t *testing.T) {
 		}))
 		var missed atomic.Int64
 		began := time.Now()
-		arrivals(100, secondWriter, func(int) {
+		arrivals(100, lastReader, func(int) {
 			// A reader without an entry needs some time for its attempt.
 			hasTime := time.Since(began)+timeout > firstWrite+undoTimeout
 			// These leave at once, so the writer is next unless the others are quick.
