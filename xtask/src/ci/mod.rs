@@ -153,7 +153,7 @@ mod tests {
         assert!(
             arguments("go", "-- -run Close")
                 .unwrap_err()
-                .ends_with("its suites: go:test, go:crowds")
+                .ends_with("its suites: go:test, go:crowds, go:plans")
         );
     }
 }
