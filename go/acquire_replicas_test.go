@@ -230,3 +230,20 @@ func TestARenewalInABatchCountsOnlyWithItsReplicas(t *testing.T) {
 		}
 	})
 }
+
+func TestALateRenewalCountsOnlyWithItsReplicas(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		u := w.joiner()
+		guard := w.hold(u.lock)
+		w.pretend(answering("wait", "0"))
+		const latency = 2 * maxLimit
+		u.setLatency(latency)
+		// The network must have delivered its last replies before the test ends.
+		defer time.Sleep(latency)
+		defer u.setLatency(0)
+
+		time.Sleep(ttl)
+
+		w.fails(guard.Err(), ErrLost)
+	})
+}

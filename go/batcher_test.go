@@ -281,7 +281,13 @@ func TestBatcherPassesOnLossesAndUnknownOutcomes(t *testing.T) {
 			}
 			w.fails((<-w.submit(w.Context(), "c", 1)).err, ErrLost)
 		}
-		w.hasRun("[[a] [b] [c] [c]]")
+		w.during = func(ctx context.Context, guard *Guard) error {
+			w.admin.Del(ctx, w.key)
+			<-ctx.Done()
+			return errors.Join(guard.Err(), ErrBusy)
+		}
+		w.fails((<-w.submit(w.Context(), "d", 1)).err, ErrLost)
+		w.hasRun("[[a] [b] [c] [c] [d]]")
 	})
 }
 

@@ -308,6 +308,28 @@ func TestRepairsDoNotProlongAnAbandonedLease(t *testing.T) {
 	})
 }
 
+func TestTheLateUndoOfAnEarlierRoundSparesTheLease(t *testing.T) {
+	onQuorum(t, 3, func(w *quorumWorld) {
+		u := w.connectedUser()
+		// The first round gets only the vote of server 1, which answers first.
+		for _, server := range []int{0, 2} {
+			w.ok(w.admins[server].Set(w.Context(), w.key, "theirs", time.Hour).Err())
+			u.to[server].setLatency(time.Millisecond)
+		}
+		const undoDelay = 400 * time.Millisecond
+		u.to[1].set(first(wire.ReleaseScript, heldUpFor(undoDelay)))
+		waiter := w.wait(w.Context(), u.lock)
+		time.Sleep(10 * time.Millisecond)
+		w.expire(0)
+		w.granted(waiter, 2*time.Second)
+
+		time.Sleep(undoDelay)
+		w.expire(2)
+
+		w.hasKeyAt(0, 1)
+	})
+}
+
 func TestALateGrantOrRepairDoesNotOutliveTheRelease(t *testing.T) {
 	// The request is answered, is sent again, or outlasts its time limit.
 	for _, delay := range []time.Duration{maxLimit / 20, maxLimit * 9 / 10, 5 * maxLimit} {

@@ -102,6 +102,16 @@ func TestCloseReleasesTheKeyOfALostGuard(t *testing.T) {
 	})
 }
 
+func TestCloseReleasesTheExtendedKeyOfALostGuard(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		u := w.userWith(w.options, Options{TTL: ttl, MaxHold: time.Second})
+		w.ok(w.hold(u.lock).Extend(w.Context(), time.Hour))
+		time.Sleep(2 * ttl)
+		w.ok(u.Close())
+		w.isFree()
+	})
+}
+
 func TestAClientForgetsALostGuardOnceItsKeyHasExpired(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		u := w.userWith(w.options, Options{TTL: ttl, MaxHold: time.Second})

@@ -112,6 +112,25 @@ func TestEachMemberOfABatchGetsItsOwnAnswer(t *testing.T) {
 	})
 }
 
+func TestRenewalsInOnePipelineKeepTheirOwnTTLs(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		u := w.userWithConnections(1)
+		guards := make([]*Guard, 20)
+		for i := range guards {
+			guards[i] = w.hold(w.numbered(u, i))
+		}
+		extensionOf := func(i int) time.Duration { return time.Duration(1+i%2) * time.Hour }
+
+		w.together(u, len(guards), func(i int) { w.ok(guards[i].Extend(w.Context(), extensionOf(i))) })
+
+		w.check(u.count(wire.RenewScript) < len(guards), "there was no batch")
+		for i, guard := range guards {
+			left := w.admin.PTTL(w.Context(), guard.lock.key).Val()
+			w.check(left.Round(time.Hour) == extensionOf(i), "a key has %v left, want %v", left, extensionOf(i))
+		}
+	})
+}
+
 func TestBatchesNeedASingleServerOnEachConnection(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		batches := func(u user) bool {

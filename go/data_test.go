@@ -332,6 +332,22 @@ func TestNoCallFollowsACommitWithAnUnknownOutcome(t *testing.T) {
 	})
 }
 
+func TestNoCallOfASetFollowsAnUnknownCommitOfAnyGuard(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		u := w.user()
+		keys := []string{w.key, "{" + w.key + "}:other"}
+		for _, key := range keys {
+			set := w.holdSet(u.LockAll(keys, Options{TTL: ttl}))
+			s := seller{shop: w.shop(), guard: set.Guard(key)}
+			u.set(first(wire.GuardedScript, silence))
+			w.mentions(s.deductIn(w.deadline(100*time.Millisecond), s.guard.Data()), "the commit may have been applied")
+
+			w.mentions(s.deductIn(w.Context(), set.Data()), "an earlier commit may have been applied")
+			w.ok(set.Release(w.Context()))
+		}
+	})
+}
+
 func TestACommitIsResentOnlyWithinAMinute(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		s := w.sellerAs(w.userWith(w.options, Options{TTL: time.Hour}))

@@ -236,6 +236,23 @@ func TestACallKnowsItsOwnStartWhoseWithdrawalWasLost(t *testing.T) {
 	})
 }
 
+func TestACallThatHasWithdrawnItsStartSeesALaterRun(t *testing.T) {
+	forJobsOnOneServer(t, func(w *jobWorld) {
+		u := w.host()
+		startFault := writing(wire.RunStarted, always(loseReply))
+		endOfFault := writing(wire.RunFailed, func(command) verdict {
+			u.set(nil)
+			return pass
+		})
+		u.set(func(c command) verdict { return max(startFault(c), endOfFault(c)) })
+		withdrawing := w.begin(w.Context(), u, nightly, time.Minute, w.forbidden)
+
+		w.ends(w.begin(w.Context(), w.host(), nightly, time.Minute, succeeding), JobRan)
+
+		w.ends(withdrawing, JobDone)
+	})
+}
+
 func TestAResultThatIsNotConfirmedIsReportedAsUnknown(t *testing.T) {
 	forJobs(t, func(w *jobWorld) {
 		u := w.host()

@@ -70,6 +70,16 @@ func TestADetachedKeyHasItsFullTTL(t *testing.T) {
 	})
 }
 
+func TestAResumedKeyHasTheTTLOfItsNewLock(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		u := w.user()
+		token := w.detach(w.hold(u.lock))
+		w.resume(u.Lock(w.key, Options{TTL: time.Hour}), token)
+		left := w.admin.PTTL(w.Context(), w.key).Val()
+		w.check(left > time.Hour/2, "the key has only %v left", left)
+	})
+}
+
 func TestAPermitIsResumedAsWhatItWas(t *testing.T) {
 	everywhere(t, func(w *world) {
 		lock := w.user().lock

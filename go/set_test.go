@@ -166,14 +166,16 @@ func TestTheWorkOfASetEndsWithAnyLease(t *testing.T) {
 }
 
 func TestAfterAStopTheFirstLookAtASetReportsTheLoss(t *testing.T) {
-	onOneServer(t, func(w *world) {
-		keys := w.setKeys(2)
-		u := w.user()
-		guard := w.holdSet(SetOf(u.Lock(keys[0], Options{TTL: time.Hour}), u.Lock(keys[1], Options{TTL: ttl})))
-		w.ok(guard.Context().Err())
-		w.suspended.Add(int64(ttl))
-		w.fails(guard.Context().Err(), context.Canceled)
-	})
+	for _, ttls := range [][2]time.Duration{{time.Hour, ttl}, {ttl, time.Hour}} {
+		onOneServer(t, func(w *world) {
+			keys := w.setKeys(2)
+			u := w.user()
+			guard := w.holdSet(SetOf(u.Lock(keys[0], Options{TTL: ttls[0]}), u.Lock(keys[1], Options{TTL: ttls[1]})))
+			w.ok(guard.Context().Err())
+			w.suspended.Add(int64(ttl))
+			w.fails(guard.Context().Err(), context.Canceled)
+		})
+	}
 }
 
 func TestASetMergesTheLocksOfOneKey(t *testing.T) {
@@ -184,6 +186,8 @@ func TestASetMergesTheLocksOfOneKey(t *testing.T) {
 			w.hasSlots(guard.Guard(w.key), slots...)
 			w.ok(guard.Release(w.Context()))
 		}
+		unequal := w.holdSet(SetOf(lock.Permits(1, 3), lock.Permits(2, 3)))
+		w.hasSlots(unequal.Guard(w.key), 0, 1, 2)
 	})
 }
 
