@@ -50,9 +50,16 @@ func (w *quorumWorld) openDatabase(socket string, database int) redis.UniversalC
 	for _, s := range []*wire.Script{wire.CheckedAcquire, wire.CheckedConfirm, wire.CheckedRenew, wire.ReleaseScript} {
 		w.ok(admin.ScriptLoad(w.Context(), s.Text).Err())
 	}
-	ids := regexp.MustCompile(`(?s)run_id:(\w+).*master_replid:(\w+)`).FindStringSubmatch(admin.Info(w.Context()).Val())
-	w.ok(admin.Set(w.Context(), wire.MarkerKey, openMarker(database, ids[2], ids[1]), 0).Err())
+	w.ok(admin.Set(w.Context(), wire.MarkerKey, openMarkerFor(database, admin.Info(w.Context()).Val()), 0).Err())
 	return admin
+}
+
+var serverIDs = regexp.MustCompile(`(?s)run_id:(\w+).*master_replid:(\w+)`)
+
+// openMarkerFor returns the marker of an open database at the server that has given this reply to INFO.
+func openMarkerFor(database int, info string) string {
+	ids := serverIDs.FindStringSubmatch(info)
+	return openMarker(database, ids[2], ids[1])
 }
 
 func openMarker(database int, replicationID, runID string) string {

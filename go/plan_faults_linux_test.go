@@ -1,5 +1,3 @@
-//go:build unix
-
 package tenure
 
 // The faults of a plan, and the way of a request through them.
@@ -131,9 +129,6 @@ func (p *planPath) awaitReplica(link *planLink, limit time.Duration) ([]byte, er
 }
 
 // The functions below need r.mu.
-
-// aimingTime is how long a fault waits for a script.
-const aimingTime = 3 * time.Second
 
 // beginFault aims a fault. For a lag or a failover, the replica first stops for the fault's span, unless it lags already.
 func (r *planRun) beginFault(f plannedFault) {

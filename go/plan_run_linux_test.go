@@ -1,5 +1,3 @@
-//go:build unix
-
 package tenure
 
 // One run of a plan: its clients, its course and its story.
@@ -91,12 +89,20 @@ func (r *planRun) play() {
 			time.AfterFunc(c.CloseAt, func() { r.close(c) })
 		}
 	}
-	// All work ends within a few minutes. After that, the rules have a last look, and Close ends the calls that hang.
-	time.AfterFunc(15*time.Minute, r.closeAll)
+	closeAll := func() {
+		r.locked(r.check)
+		together(len(r.clients), func(index int) { r.close(r.clients[index]) })
+	}
+	// A call that hangs has broken a rule by then, and Close ends it.
+	time.AfterFunc(15*time.Minute, closeAll)
 	together(len(r.Calls), func(index int) {
-		call := r.Calls[index]
-		time.Sleep(call.At)
-		together(call.Crowd, func(int) {
+		together(r.Calls[index].Crowd, func(member int) {
+			call := r.Calls[index]
+			if call.Key == everyOne {
+				call.Key = (index + member) % len(planKeys)
+			}
+			call.Extend -= call.Extend / 8 * time.Duration(member%4) // so that a batch of renewals may meet unequal TTLs
+			time.Sleep(call.At)
 			for range call.Rounds {
 				r.perform(call)
 			}
@@ -105,7 +111,7 @@ func (r *planRun) play() {
 	for wait := r.untilSettled(); wait > 0; wait = r.untilSettled() {
 		time.Sleep(wait)
 	}
-	r.closeAll()
+	closeAll()
 	time.Sleep(settlingTime)
 	r.locked(r.checkData)
 }
@@ -160,11 +166,6 @@ func (r *planRun) close(c *planClient) {
 		r.tell("%v: Close returns %v", c, err)
 		r.mayHaveOrphans = r.mayHaveOrphans || r.now() < r.troubledUntil+settlingTime
 	})
-}
-
-func (r *planRun) closeAll() {
-	r.locked(r.check)
-	together(len(r.clients), func(index int) { r.close(r.clients[index]) })
 }
 
 func (r *planRun) now() time.Duration { return time.Since(r.began) }

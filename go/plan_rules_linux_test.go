@@ -1,5 +1,3 @@
-//go:build unix
-
 package tenure
 
 // The rules of the plans. Each has the number of its promise in docs/contributing/promises.md, and applies under that
@@ -31,7 +29,6 @@ type facts struct {
 	claims []*claim
 	jobs   []*jobStart
 	keys   [len(planKeys)]keyFacts
-	orders int
 
 	// troubles has the times at which a fault lasted, or cost a request.
 	troubles      []timeSpan
@@ -67,6 +64,8 @@ type visit struct {
 	began, leftAt time.Duration
 	// isWaiting says that the call waits for its locks until its context ends.
 	isWaiting bool
+	// isInDoubt says that one of its commits may have been applied.
+	isInDoubt bool
 }
 
 // claim is a lease that a caller has got.
@@ -126,13 +125,6 @@ func (r *planRun) claim(v *visit, guard *Guard) (endWork func()) {
 		ignoreLoss()
 		r.locked(r.check)
 	}
-}
-
-func (r *planRun) newOrder() string {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.orders++
-	return strconv.Itoa(r.orders)
 }
 
 // recordUse notes until when the locks were held, by the servers' last known state.
@@ -335,6 +327,8 @@ func (r *planRun) judge(v *visit, operation string, err error) bool {
 func (r *planRun) settle(v *visit, order string, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.require(err != nil || !v.isInDoubt, "16.13 no call follows a commit with an unknown outcome", "%s has", order)
+	v.isInDoubt = v.isInDoubt || errors.Is(err, errMaybeApplied)
 	facts := &r.keys[v.Key]
 	if err == nil && r.Setup != "quorum" {
 		facts.stored = append(facts.stored, order)

@@ -1,5 +1,3 @@
-//go:build unix
-
 package tenure
 
 // The callers of a plan. They use the public API, and report to the rules what they get.
@@ -25,6 +23,9 @@ func (r *planRun) lockOf(c *planClient, call plannedCall, key int) *Lock {
 	}
 	return c.Lock(planKeys[key], options).Permits(call.Permits, permitLimit)
 }
+
+// newOrder returns an ID that no other order has.
+func newOrder() string { return randomHex(8) }
 
 // context returns the context of one call.
 func (c plannedCall) context() (context.Context, context.CancelFunc) {
@@ -66,7 +67,7 @@ func (r *planRun) perform(call plannedCall) {
 		guard, err := set.TryAcquire(ctx)
 		r.useSet(ctx, v, guard, err)
 	case "submit":
-		order := r.newOrder()
+		order := newOrder()
 		_, err := v.client.batchers[call.Options].Submit(ctx, call.Key, order, struct{}{})
 		r.judge(v, "Submit", err)
 		r.settle(v, order, err)
@@ -114,8 +115,6 @@ func (r *planRun) useSet(ctx context.Context, v *visit, set *SetGuard, err error
 		r.judge(v, "Release", set.Release(ctx))
 	}
 }
-
-const jobPeriod = 4 * time.Second
 
 func (r *planRun) runJob(ctx context.Context, v *visit, lock *Lock) {
 	var started *jobStart
@@ -167,8 +166,10 @@ func (r *planRun) work(ctx context.Context, v *visit, data Data, guards ...*Guar
 	}
 	for step := range v.Sales + 1 {
 		if step > 0 {
-			order := r.newOrder()
-			r.settle(v, order, r.sell(ctx, v, data, order))
+			order := newOrder()
+			// A set's first sale uses only the guard of its key.
+			route := []Data{data, guards[v.Key%len(guards)].Data()}[step%2]
+			r.settle(v, order, r.sell(ctx, v, route, order))
 		}
 		select {
 		case <-time.After(v.Hold / time.Duration(v.Sales+1)):

@@ -1,5 +1,3 @@
-//go:build unix
-
 package tenure
 
 // Runs plans, and shrinks one that breaks a rule. docs/contributing/go-plans.md has the commands.

@@ -1,12 +1,12 @@
-//go:build unix
-
 package tenure
 
 // A plan says which calls meet which faults. This file has its format, and makes random ones.
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -37,7 +37,7 @@ type plannedCall struct {
 	Kind          string
 	At            time.Duration `json:",omitempty"`
 	Crowd, Rounds int
-	// These are indexes.
+	// These are indexes. For the Key everyOne, the crowd spreads over all keys. A set has the first two keys.
 	Client, Key, Options int `json:",omitempty"`
 	// Permits is 0 for the exclusive lock, and asReader for a reader.
 	Permits int `json:",omitempty"`
@@ -71,6 +71,9 @@ const (
 	asReader    = -1
 	everyOne    = -1
 	permitLimit = 3
+	jobPeriod   = 4 * time.Second
+	// aimingTime is how long a fault waits for a script.
+	aimingTime = 3 * time.Second
 	// lastFaultAt and longestFault keep the delay of a request below transport.LatestArrival, as the promises require.
 	lastFaultAt  = 16 * time.Second
 	longestFault = 35 * time.Second
@@ -78,10 +81,10 @@ const (
 	ms = time.Millisecond
 )
 
-var planKeys = [...]string{"{t}a", "{t}b"}
+var planKeys = [...]string{"{t}a", "{t}b", "{t}c", "{t}d", "{t}e", "{t}f"}
 
 func (c plannedCall) wants(key int) bool {
-	return c.Key == key || c.Kind == "set" || c.Kind == "try set"
+	return c.Key == key || key < 2 && strings.HasSuffix(c.Kind, "set")
 }
 
 func (f plannedFault) hits(client, server int) bool {
@@ -118,7 +121,7 @@ func randomPlan(seed uint64) plan {
 		p.Clients = append(p.Clients, plannedClient{
 			Latency:  50*time.Microsecond + d.upTo(ms, ms, 10*ms, 25*ms),
 			CloseAt:  d.upTo(0, 0, 0, 0, 0, 2*length),
-			PoolSize: pick(d, 0, 0, 0, 0, 3),
+			PoolSize: pick(d, 0, 0, 0, 0, 1, 3),
 		})
 	}
 	hasOtherLibraries := d.oneIn(10)
@@ -152,7 +155,7 @@ func (p *plan) addCalls(d dice, length time.Duration) {
 			Crowd:   pick(d, 1, 1, 1, 1, 1, 1, 2, 2, 4, 10),
 			Rounds:  pick(d, 1, 1, 1, 2, 4),
 			Client:  d.IntN(len(p.Clients)),
-			Key:     pick(d, 0, 0, 0, 1),
+			Key:     pick(d, 0, 0, 0, 0, 1, everyOne),
 			Options: d.IntN(len(p.Options)),
 			Timeout: d.upTo(0, 0, 20*ms, 500*ms, 5000*ms),
 			Cancels: d.oneIn(3),
@@ -169,12 +172,15 @@ func (p *plan) addCalls(d dice, length time.Duration) {
 		if c.Permits == 0 {
 			c.Sales = d.IntN(1 + map[string]int{"server": 1, "replicas": 2}[p.Setup])
 		}
+		if c.Key == everyOne && strings.HasSuffix(c.Kind, "set") {
+			c.Key = 0
+		}
 		if d.oneIn(60) {
 			c.Crowd = 80
 			c.Rounds = 1
 			c.Hold = min(c.Hold, 50*ms)
 		}
-		if c.Crowd*c.Rounds <= 2 && d.oneIn(3) {
+		if (c.Crowd*c.Rounds <= 2 || c.Key == everyOne && c.Crowd <= 10) && d.oneIn(2) {
 			c.Hold = d.upTo(min(p.Options[c.Options].TTL*3/2, 15_000*ms))
 		}
 		p.Calls = append(p.Calls, c)
@@ -189,8 +195,9 @@ func (p *plan) addFaults(d dice, length time.Duration) {
 	}
 	kinds = few(d, kinds...)
 	if p.Setup == "replicas" {
-		kinds = append(kinds, "lag", "failover", "failover")
+		kinds = append(kinds, "lag", "slow", "failover", "failover")
 	}
+	longest := slices.MaxFunc(p.Calls, func(a, b plannedCall) int { return cmp.Compare(a.Hold, b.Hold) })
 	for range d.IntN(8) {
 		f := plannedFault{
 			Kind:   pick(d, kinds...),
@@ -201,8 +208,11 @@ func (p *plan) addFaults(d dice, length time.Duration) {
 			Server: d.IntN(p.Servers+1) - 1,
 		}
 		// Most faults meet a call, or the fault before them. Uniform times would mostly hit an idle client.
-		if target := pick(d, p.Calls...); !d.oneIn(4) {
-			f.At = target.At + d.upTo(0, 5*ms, 100*ms, target.Hold)
+		target := pick(d, pick(d, p.Calls...), longest)
+		lease := p.Options[target.Options].TTL
+		if !d.oneIn(4) {
+			f.At = target.At + d.upTo(0, 5*ms, 100*ms, target.Hold, lease/3)
+			f.Span = pick(d, f.Span, d.upTo(lease))
 			f.Client = pick(d, target.Client, target.Client, target.Client, everyOne)
 		}
 		if len(p.Faults) > 0 && d.oneIn(3) {
@@ -211,26 +221,28 @@ func (p *plan) addFaults(d dice, length time.Duration) {
 			f.Client = last.Client
 		}
 		f.At = min(f.At, lastFaultAt)
-		p.Faults = append(p.Faults, f.adapted(d))
+		p.Faults = append(p.Faults, f.adapted(d, lease))
 	}
 }
 
-// adapted returns the fault with the fields that its kind needs.
-func (f plannedFault) adapted(d dice) plannedFault {
+// adapted returns the fault with the fields that its kind needs. lease is the TTL of the call that it may meet.
+func (f plannedFault) adapted(d dice, lease time.Duration) plannedFault {
 	switch f.Kind {
-	case "one cut", "one dead", "one stall", "late reply":
+	case "cut", "dead", "dead channel", "flush", "wipe", "delete":
+		f.Span = 0
+	case "one cut", "one dead":
+		f.Span = 0
 		f.Aim = pick(d, "before", "after")
 	case "slow":
-		f.Delay = d.upTo(100*ms, 700*ms)
+		f.Delay = d.upTo(100*ms, lease/2)
+	case "one stall", "late reply":
+		f.Aim = pick(d, "before", "after")
 	case "client limit":
 		f.Limit = 1 + d.IntN(3)
 	case "failover":
 		f.Span = d.upTo(0, 50*ms, 600*ms, 3000*ms)
 		f.Delay = d.upTo(0, 0, 50*ms, 700*ms)
 		f.Then = pick(d, "", "cut", "dead")
-	}
-	if slices.Contains([]string{"cut", "one cut", "dead", "one dead", "dead channel", "flush", "wipe", "delete"}, f.Kind) {
-		f.Span = 0
 	}
 	return f
 }

@@ -1,5 +1,3 @@
-//go:build unix
-
 package tenure
 
 // The real servers of a plan, whose clock is the virtual one, and what the rules know of their keys.
@@ -129,14 +127,11 @@ type lockStates [len(planKeys)]map[string]time.Duration
 
 const isQueued time.Duration = -1
 
-var serverIDs = regexp.MustCompile(`(?s)run_id:(\w+).*master_replid:(\w+)`)
-
 // newServer empties a server, and does what `tenure init` does.
 func (l planLab) newServer(r *planRun, index int) *planServer {
 	s := &planServer{labServer: l[index], run: r, index: index}
 	s.do("flushall")
-	ids := serverIDs.FindStringSubmatch(s.do("info", "server", "replication")[0])
-	s.do("set", wire.MarkerKey, openMarker(0, ids[2], ids[1]))
+	s.do("set", wire.MarkerKey, openMarkerFor(0, s.do("info", "server", "replication")[0]))
 	return s
 }
 
@@ -171,8 +166,13 @@ return found`
 
 // observe reads the state of the locks.
 func (s *planServer) observe() {
-	locks := lockStates{{}, {}}
-	found := s.do("eval", observeScript, "2", planKeys[0], planKeys[1], wire.SharedValue)
+	var locks lockStates
+	request := []any{"eval", observeScript, strconv.Itoa(len(planKeys))}
+	for key, name := range planKeys {
+		locks[key] = map[string]time.Duration{}
+		request = append(request, name)
+	}
+	found := s.do(append(request, wire.SharedValue)...)
 	for ; len(found) > 0; found = found[3:] {
 		lock := locks[must(strconv.Atoi(found[0]))]
 		lock[found[1]] = isQueued
@@ -232,8 +232,7 @@ func (s *planServer) promote(readOnly time.Duration) {
 	}
 }
 
+var writeCount = regexp.MustCompile(`rdb_changes_since_last_save:\d+`)
+
 // writes returns a text that changes with each write.
-func (s *planServer) writes() string {
-	_, rest, _ := strings.Cut(s.do("info", "persistence")[0], "rdb_changes_since_last_save:")
-	return strings.Fields(rest)[0]
-}
+func (s *planServer) writes() string { return writeCount.FindString(s.do("info", "persistence")[0]) }
