@@ -103,8 +103,8 @@ func (r *planRun) resume(detached *visit, token string) {
 	ctx := context.Background()
 	guard, err := r.lockOf(v.client, call, call.Key).Resume(ctx, token)
 	if err != nil {
-		// The key stays, and still has the first client's label.
-		defer time.Sleep(r.Options[call.Options].TTL)
+		// A failed Resume releases nothing, and its request may still arrive and prolong the key (15.11).
+		r.locked(func() { r.mayHaveOrphans = true })
 	}
 	r.useGuard(ctx, v, guard, err)
 }
