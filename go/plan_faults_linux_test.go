@@ -69,9 +69,10 @@ func (p *planPath) carry(connection *relay, request frame) ([]byte, error) {
 		return nil, nil
 	}
 	reply, err := p.answer(link, request, isScript)
-	if request.words[0] != "client" {
+	if request.words[0] != "client" && request.words[0] != "hello" {
 		r.tell("    %v>%d/%d %s = %s", p.client, p.server.index, link.number, strings.Join(request.words, " "), reply)
 	}
+	r.check()
 	if isScript && r.strikeAimed("after", p, link) {
 		return nil, io.EOF
 	}
@@ -84,7 +85,7 @@ func (r *planRun) sleepUnlocked(span time.Duration) {
 	time.Sleep(span)
 }
 
-// answer lets the server run a request, and checks the rules before and after a script.
+// answer lets the server run a request. Before a script, it checks the rules, and after it, it reads the locks.
 func (p *planPath) answer(link *planLink, request frame, isScript bool) ([]byte, error) {
 	s := p.server
 	r := s.run
@@ -104,7 +105,6 @@ func (p *planPath) answer(link *planLink, request frame, isScript bool) ([]byte,
 		}()
 	}
 	r.check()
-	defer r.check()
 	defer s.observe()
 	return link.forward(request)
 }

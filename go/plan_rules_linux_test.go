@@ -174,7 +174,7 @@ func (r *planRun) isIntact(v *visit) bool { return v.began > r.lostKeysAt }
 // excludes reports whether a call's lease is promised to exclude others. A quorum also promises that after lost data.
 func (r *planRun) excludes(v *visit) bool { return r.isIntact(v) || r.Setup == "quorum" }
 
-// check runs before and after each script, and when work begins or ends.
+// check runs before each script, after each request, and when work begins or ends.
 func (r *planRun) check() {
 	r.recordUse()
 	r.claims = slices.DeleteFunc(r.claims, (*claim).hasEnded)
@@ -206,7 +206,7 @@ func (r *planRun) checkLease(c *claim) {
 		}
 	}
 	r.require(votes > r.Servers/2 || !r.isIntact(c.visit), "15.2 the key outlasts the lease",
-		"%s is trusted until %v, and %d servers or their replicas keep it until %v", c.guard.storedToken, trustedUntil, votes, needed)
+		"the context of %s is live and trusts %v, so its key must last until %v; it does at %d servers", c.guard.storedToken, trustedUntil, needed, votes)
 	r.require(options.MaxHold == 0 || r.now() <= c.got+options.MaxHold, "15.3 MaxHold", "%s is still valid", c.guard.storedToken)
 }
 
@@ -295,7 +295,7 @@ func (r *planRun) checkLeftovers() {
 		for key, lock := range s.locks {
 			for token, end := range lock {
 				isGone := end != isQueued && end <= r.now()
-				r.require(isGone || !r.isAbandoned(key, token), "15.5 a call that has ended leaves nothing", "server %d has %s", s.index, token)
+				r.require(isGone || !r.isAbandoned(key, token), "15.5 a call that has ended leaves nothing", "server %d has the key or entry %s", s.index, token)
 			}
 		}
 	}

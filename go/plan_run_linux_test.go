@@ -53,7 +53,7 @@ func (c *planClient) String() string { return fmt.Sprint("client", c.index) }
 // run plays a plan on the virtual time and the network of the written scenarios.
 func (l planLab) run(t *testing.T, p plan) (r *planRun) {
 	// Virtual time stands still while a goroutine spins or waits for a mutex.
-	watchdog := time.AfterFunc(5*time.Minute, func() {
+	watchdog := time.AfterFunc(2*time.Minute, func() {
 		debug.SetTraceback("all")
 		panic("time stands still in the plan " + p.String())
 	})
@@ -62,7 +62,7 @@ func (l planLab) run(t *testing.T, p plan) (r *planRun) {
 	defer func() {
 		// A bubble panics if a goroutine outlasts it.
 		if cause := recover(); cause != nil {
-			r.broken = "15.7 Close leaves no goroutine"
+			r.broken = "15.7 no call or goroutine outlasts Close"
 			r.events = append(r.events, fmt.Sprint(cause))
 		}
 	}()

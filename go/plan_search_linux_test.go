@@ -3,6 +3,7 @@ package tenure
 // Runs plans, and shrinks one that breaks a rule. docs/contributing/go-plans.md has the commands.
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"flag"
@@ -26,14 +27,16 @@ func TestRandomPlans(t *testing.T) {
 	if *planFile != "" {
 		var saved plan
 		text, err := os.ReadFile(*planFile)
-		if err := cmp.Or(err, json.Unmarshal(text, &saved)); err != nil || len(saved.Calls) == 0 {
-			t.Fatalf("%s holds no plan with a call: %v", *planFile, err)
+		decoder := json.NewDecoder(bytes.NewReader(text))
+		decoder.DisallowUnknownFields()
+		if err := cmp.Or(err, decoder.Decode(&saved)); err != nil || len(saved.Calls) == 0 {
+			t.Fatalf("%s holds no plan: %v", *planFile, cmp.Or[any](err, "it has no call"))
 		}
 		planOf = func(uint64) plan { return saved }
 	}
 	began := time.Now()
 	count := uint64(0)
-	for ; *planTime == 0 && count < *planCount || time.Since(began) < *planTime; count++ {
+	for ; count == 0 || *planTime == 0 && count < *planCount || time.Since(began) < *planTime; count++ {
 		seed := *planSeed + count
 		if run := l.run(t, planOf(seed)); run.broken != "" {
 			t.Errorf("plan %d, with the seed %d, breaks %q after %v", count+1, seed, run.broken, time.Since(began).Round(time.Second))

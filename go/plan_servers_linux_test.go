@@ -187,9 +187,7 @@ func (s *planServer) observe() {
 // change makes a change that the server's faults must not refuse, and then lets these faults go on.
 func (s *planServer) change(words ...any) {
 	s.do("config", "set", "maxmemory", "0", "min-replicas-to-write", "0")
-	if s.demotedUntil > 0 {
-		s.do("replicaof", "no", "one")
-	}
+	s.do("replicaof", "no", "one")
 	s.do(words...)
 	s.observe()
 	now := s.run.now()
@@ -227,9 +225,7 @@ func (s *planServer) promote(readOnly time.Duration) {
 	s.change("swapdb", "0", "1")
 	s.replica = nil
 	s.failovers++
-	if readOnly > 0 {
-		s.keepUntil(&s.demotedUntil, readOnly)
-	}
+	s.keepUntil(&s.demotedUntil, readOnly)
 }
 
 var writeCount = regexp.MustCompile(`rdb_changes_since_last_save:\d+`)
