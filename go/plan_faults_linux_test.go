@@ -65,7 +65,8 @@ func (p *planPath) carry(connection *relay, request frame) ([]byte, error) {
 	}
 	if link.isDead.Load() {
 		r.tell("    %v>%d/%d loses %s", p.client, p.server.index, link.number, strings.Join(request.words, " "))
-		r.recordTrouble(0)
+		// The client may wait for the reply for its longest time limit.
+		r.recordTrouble(maxLimit)
 		return nil, nil
 	}
 	reply, err := p.answer(link, request, isScript)
