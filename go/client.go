@@ -90,6 +90,7 @@ func (c *Client) startAtPrimary(given redis.UniversalOptions) {
 		AvoidsBatches:     c.avoidsBatches,
 		Replicas:          c.replicas,
 		MaxConnections:    c.maxConnections,
+		SharesDataFrom:    transport.SharesDataFrom,
 		Channel:           c.waiters.channel,
 		Subscriber:        c.waiters,
 		OnNewPrimary:      c.waiters.wakeAll,

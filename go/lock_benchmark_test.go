@@ -74,6 +74,7 @@ func BenchmarkSale(b *testing.B) {
 		}
 		prefix := "order:" + randomHex(12)
 		var sales atomic.Int64
+		b.ReportAllocs()
 		b.SetParallelism(8)
 		b.RunParallel(func(pb *testing.PB) {
 			for pb.Next() {

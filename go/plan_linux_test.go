@@ -29,6 +29,8 @@ type plannedClient struct {
 	// CloseAt is zero for a client that stays open until the plan ends.
 	CloseAt  time.Duration `json:",omitempty"`
 	PoolSize int           `json:",omitempty"`
+	// AlwaysShares sends even a lone read or commit in a shared pipeline.
+	AlwaysShares bool `json:",omitempty"`
 }
 
 // plannedCall is what each of Crowd goroutines does, Rounds times.
@@ -119,9 +121,10 @@ func randomPlan(seed uint64) plan {
 	length := pick(d, 300*ms, 2000*ms, 6000*ms)
 	for range 1 + d.IntN(3) {
 		p.Clients = append(p.Clients, plannedClient{
-			Latency:  50*time.Microsecond + d.upTo(ms, ms, 10*ms, 25*ms),
-			CloseAt:  d.upTo(0, 0, 0, 0, 0, 2*length),
-			PoolSize: pick(d, 0, 0, 0, 0, 1, 3),
+			Latency:      50*time.Microsecond + d.upTo(ms, ms, 10*ms, 25*ms),
+			CloseAt:      d.upTo(0, 0, 0, 0, 0, 2*length),
+			PoolSize:     pick(d, 0, 0, 0, 0, 1, 3),
+			AlwaysShares: d.oneIn(2),
 		})
 	}
 	hasOtherLibraries := d.oneIn(10)

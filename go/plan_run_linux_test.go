@@ -149,6 +149,9 @@ func (r *planRun) open(index int) *planClient {
 		c.Client = must(OpenQuorum(models, settings...))
 	} else {
 		c.Client = must(Open(redis.UniversalOptions{Addrs: []string{first.Addr}, Dialer: first.Dialer, PoolSize: c.PoolSize}, settings...))
+		if c.AlwaysShares {
+			c.primary.SharesDataFrom = 0
+		}
 	}
 	for options := range r.Options {
 		c.batchers = append(c.batchers, r.newBatcher(c, options))

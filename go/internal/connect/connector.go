@@ -65,6 +65,9 @@ func NewSentinelConnector(settings Settings, given *redis.UniversalOptions) *Con
 // now, or the credentials provider was slow. Such a delay is no sign of a wrong address.
 func (c *Connector) WasDeferred() bool { return c.wasDeferred.Load() }
 
+// HasHooks reports whether the user's hooks see the commands.
+func (c *Connector) HasHooks() bool { return len(c.settings.Hooks) > 0 }
+
 // NewLink returns a link to this address, which connects only with its first command.
 func (c *Connector) NewLink(address string) *Link {
 	l := &Link{connector: c, endpoint: c.endpointAt(address)}

@@ -34,12 +34,18 @@ func (e *dataExchange) EvalSha(ctx context.Context, hash string, keys []string, 
 	return command
 }
 
-func (e *dataExchange) callScript(ctx context.Context, verb, script string, keys []string, args []any) *redis.Cmd {
-	words := append(make([]any, 0, 3+len(keys)+len(args)), verb, script, len(keys))
+// scriptCommand returns the command EVAL or EVALSHA, whose script has the arguments firstArg and moreArgs.
+func scriptCommand(ctx context.Context, verb, script any, keys []string, firstArg any, moreArgs []any) *redis.Cmd {
+	words := append(make([]any, 0, 4+len(keys)+len(moreArgs)), verb, script, len(keys))
 	for _, key := range keys {
 		words = append(words, key)
 	}
-	command := redis.NewCmd(ctx, append(words, args...)...)
+	words = append(words, firstArg)
+	return redis.NewCmd(ctx, append(words, moreArgs...)...)
+}
+
+func (e *dataExchange) callScript(ctx context.Context, verb, script any, keys []string, args []any) *redis.Cmd {
+	command := scriptCommand(ctx, verb, script, keys, args[0], args[1:])
 	// Mark the connection as broken until the send succeeds, since a hook may panic.
 	e.isBroken = true
 	if err := e.send(ctx, command); err != nil {

@@ -1,7 +1,7 @@
 package transport
 
-// The connections for data. Each call has one to itself, and runs in its caller's goroutine. So a large value delays
-// no other caller, no reply can reach the wrong one, and hooks see the right context.
+// The connections for data. A call that does not share a pipeline has one to itself, and runs in its caller's
+// goroutine. So a large value delays no other caller, and hooks see the right context.
 
 import (
 	"context"
@@ -22,7 +22,8 @@ type dataPool struct {
 	close context.CancelFunc
 	inUse chan struct{}
 	// idle has the unused connections, with the most recently used last. It needs node.mu.
-	idle []*dataConnection
+	idle           []*dataConnection
+	reads, commits sharedLane
 }
 
 type dataConnection struct {
@@ -38,6 +39,8 @@ func (n *node) currentDataPool() *dataPool {
 	if n.data == nil {
 		n.data = &dataPool{inUse: make(chan struct{}, max(1, min(MaxDataConnections, n.transport.MaxConnections)))}
 		n.data.ctx, n.data.close = context.WithCancel(n.ctx)
+		n.data.reads.pool = n.data
+		n.data.commits.pool = n.data
 	}
 	return n.data
 }
@@ -45,18 +48,13 @@ func (n *node) currentDataPool() *dataPool {
 // sendData sends one copy of a guarded call over a pooled connection. Its errors are those of [SendGuarded].
 func (n *node) sendData(ctx context.Context, attempt dataAttempt) (any, error) {
 	pool := n.currentDataPool()
-	select {
-	case pool.inUse <- struct{}{}:
-	case <-pool.ctx.Done():
-		return nil, &Failure{Outcome: NotSent, Cause: connect.ErrReconnected}
-	case <-ctx.Done():
-		return nil, &Failure{Outcome: NotSent, Cause: ctx.Err()}
-	}
-	conn, err := n.takeForData(ctx, pool, attempt.needsNewConnection)
-	if err != nil {
-		if connect.IsClientLimit(err) {
-			n.closeSpare()
+	if lane := n.sharedLaneFor(pool, attempt); lane != nil {
+		if value, err := n.sendShared(ctx, lane, attempt.call); err != errCannotShare {
+			return value, err
 		}
+	}
+	conn, err := n.awaitForData(ctx, pool, attempt.needsNewConnection)
+	if err != nil {
 		return nil, &Failure{Outcome: NotSent, Cause: err}
 	}
 	defer n.giveBackData(pool, conn)
@@ -70,6 +68,22 @@ func (n *node) sendData(ctx context.Context, attempt dataAttempt) (any, error) {
 		conn.isBroken = true
 	}
 	return value, err
+}
+
+// awaitForData waits for a slot in pool.inUse, and returns a connection for giveBackData.
+func (n *node) awaitForData(ctx context.Context, pool *dataPool, needsNew bool) (*dataConnection, error) {
+	select {
+	case pool.inUse <- struct{}{}:
+	case <-pool.ctx.Done():
+		return nil, connect.ErrReconnected
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	conn, err := n.takeForData(ctx, pool, needsNew)
+	if err != nil && connect.IsClientLimit(err) {
+		n.closeSpare()
+	}
+	return conn, err
 }
 
 // giveBackData returns a healthy connection to the pool, and closes any other. It also frees the caller's slot in
@@ -157,18 +171,15 @@ func (c *dataConnection) run(ctx context.Context, attempt dataAttempt) (any, err
 	if attempt.isResend && !attempt.mayResend() {
 		return nil, &Failure{Outcome: NotSent, Cause: errors.New("it is too late for a retry")}
 	}
-	c.meter.Received.Store(0)
 	// Allow extra silence for a large request, since the kernel's buffer hides the progress of an upload.
 	upload := time.Duration(attempt.call.Size) * time.Second / slowestUpload
-	silence := &silenceWatch{conn: c, silenceTimeout: attempt.silenceTimeout + c.openingTime + upload}
-	timer := silence.checkLater(0)
+	silence := c.watchSilence(attempt.silenceTimeout+upload, wire.MaxDataSize)
 	stop := context.AfterFunc(ctx, c.close)
 
 	exchange := &dataExchange{dataConnection: c, sendsWait: attempt.wantsWait && c.seemsDirect()}
 	value, err := SendGuarded(ctx, exchange, attempt.call)
 
-	timer.Stop()
-	wasSilent := silence.isOver.Swap(true)
+	wasSilent := silence.stop()
 	wasCancelled := !stop()
 	hasNoReply := c.isBroken && OutcomeOf(err) == Unknown
 	c.isBroken = c.isBroken || wasSilent || wasCancelled || exchange.hasWaitFailed
@@ -192,6 +203,23 @@ type silenceWatch struct {
 	silenceTimeout time.Duration
 	// isOver is set by the end of the call or by the silence, whichever comes first.
 	isOver atomic.Bool
+	// firstCheck is the timer of the first timeout. Later ones end by themselves.
+	firstCheck *time.Timer
+}
+
+// watchSilence begins a round trip, which fails after a silence of about timeout, or beyond maxBytes of replies.
+func (c *dataConnection) watchSilence(timeout time.Duration, maxBytes int64) *silenceWatch {
+	c.meter.Limit = maxBytes
+	c.meter.Received.Store(0)
+	watch := &silenceWatch{conn: c, silenceTimeout: timeout + c.openingTime}
+	watch.firstCheck = watch.checkLater(0)
+	return watch
+}
+
+// stop ends the watch, and reports whether it has closed the connection.
+func (w *silenceWatch) stop() (wasSilent bool) {
+	w.firstCheck.Stop()
+	return w.isOver.Swap(true)
 }
 
 func (w *silenceWatch) checkLater(received int64) *time.Timer {

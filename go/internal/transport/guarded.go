@@ -24,7 +24,7 @@ func SendGuarded(ctx context.Context, rdb Scripter, call *wire.GuardedCall) (any
 	gate := &gate{text: call.GrantCount}
 	args := append([]any{gate}, call.MoreArgs...)
 	value, err := rdb.EvalSha(ctx, wire.GuardedScript.Hash, call.Keys, args...).Result()
-	if wire.LacksScript(err) || wire.LacksEvalsha(err) {
+	if wire.NeedsText(err) {
 		value, err = rdb.Eval(ctx, wire.GuardedScript.Text, call.Keys, args...).Result()
 	}
 	if err == nil {

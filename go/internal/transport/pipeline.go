@@ -164,7 +164,7 @@ func (p pipeline) eval(ctx context.Context, calls []*call) {
 				continue
 			}
 			p.learnFrom(call.err)
-			if wire.LacksEvalsha(call.err) || wire.LacksScript(call.err) {
+			if wire.NeedsText(call.err) {
 				again = append(again, call)
 			}
 		}

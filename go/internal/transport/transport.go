@@ -25,6 +25,8 @@ type Config struct {
 	Replicas                     int
 	// MaxConnections limits the connections that carry attempts, releases and renewals to one primary, taken together.
 	MaxConnections int
+	// SharesDataFrom is [SharesDataFrom]. Tests set it to zero, so that even a lone call takes a shared pipeline.
+	SharesDataFrom int
 
 	// Channel is where the scripts publish their messages for Subscriber.
 	Channel    string

@@ -54,6 +54,22 @@ func (c *GuardedCall) Measure() error {
 	return nil
 }
 
+// Freeze lets another goroutine write the call, even after the caller has returned: it copies each slice of bytes. It
+// reports false if an argument could still change, as a pointer's value can, or if go-redis may fail to write it.
+func (c *GuardedCall) Freeze() bool {
+	for i, arg := range c.MoreArgs {
+		switch arg := arg.(type) {
+		case []byte:
+			c.MoreArgs[i] = string(arg)
+		case nil, string, bool, int, int8, int16, int32, int64, uint, uint8, uint16, uint32, uint64, float32, float64:
+		case time.Time, time.Duration:
+		default:
+			return false
+		}
+	}
+	return true
+}
+
 // IsPassingRefusal reports whether a failover, a restart or another client's script keeps a server from running a call.
 func IsPassingRefusal(err error) bool {
 	return IsRefusal(err) && IsReadOnly(err) || hasCode(err, "MOVED", "CLUSTERDOWN", "MASTERDOWN", "LOADING", "BUSY")

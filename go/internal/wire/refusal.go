@@ -123,8 +123,10 @@ func IsMoved(err error) bool { return redis.HasErrorPrefix(err, "MOVED ") }
 // IsCrossSlot reports whether the keys of a command are on several servers.
 func IsCrossSlot(err error) bool { return redis.HasErrorPrefix(err, "CROSSSLOT") }
 
-// LacksScript reports whether the server needs the script's text.
-func LacksScript(err error) bool { return redis.HasErrorPrefix(err, "NOSCRIPT") }
+// NeedsText reports whether the server has refused EVALSHA, and may accept the script's text. err may be nil.
+func NeedsText(err error) bool {
+	return err != nil && (redis.HasErrorPrefix(err, "NOSCRIPT") || LacksEvalsha(err))
+}
 
 // LacksEvalsha reports whether the server or the user's ACL refuses EVALSHA, so that scripts must be sent in full with
 // EVAL.

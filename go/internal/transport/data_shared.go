@@ -1,0 +1,226 @@
+package transport
+
+// Small guarded calls that are made at the same time share a pipeline, and so one write, one read and the server's
+// fsync. Only a call's first try is shared. A resend has a connection to itself, so a call meets the trouble of its
+// neighbours at most once.
+
+import (
+	"context"
+	"errors"
+	"runtime"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"example.com/tenure/internal/connect"
+	"example.com/tenure/internal/wire"
+)
+
+// sharedLane queues the reads or the commits of a pool. They stay apart, so that a large reply leaves no commit in
+// doubt. Its fields need node.mu, except pool.
+type sharedLane struct {
+	pool      *dataPool
+	queue     []*sharedCall
+	pipelines int
+	// isStarting says that a goroutine is about to take the queue.
+	isStarting bool
+	// pauseEnd is until when the lane takes no calls, after its server or its replies were unfit for sharing.
+	pauseEnd time.Time
+}
+
+// sharedCall is a guarded call in a [sharedLane].
+type sharedCall struct {
+	ctx     context.Context
+	command *redis.Cmd
+	// grantCount is the script's first argument, which shows whether the command was written.
+	grantCount tracer
+	// isClaimed is set by the pipeline before it writes the command, or by the caller when it leaves, whichever comes
+	// first. So a call that was reported as not sent is never written.
+	isClaimed atomic.Bool
+	// done is closed once the command has its reply or its error.
+	done chan struct{}
+}
+
+// sharedLaneFor returns the lane for an attempt, or nil if the attempt needs a connection to itself.
+func (n *node) sharedLaneFor(pool *dataPool, attempt dataAttempt) *sharedLane {
+	t := n.transport
+	// A hook may expect each guarded call as a single command, with the context of its caller.
+	if len(pool.inUse) < t.SharesDataFrom || t.AvoidsBatches || t.Connector.HasHooks() {
+		return nil
+	}
+	call := attempt.call
+	if attempt.isResend || attempt.wantsWait || call.Size > maxSharedRequest || !call.Freeze() {
+		return nil
+	}
+	lane := &pool.reads
+	if call.IsCommit() {
+		lane = &pool.commits
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if time.Now().Before(lane.pauseEnd) {
+		return nil
+	}
+	return lane
+}
+
+// sendShared sends one copy of a guarded call in the lane's next pipeline. Its errors are those of [SendGuarded], and
+// [errCannotShare].
+func (n *node) sendShared(ctx context.Context, lane *sharedLane, guarded *wire.GuardedCall) (any, error) {
+	call := &sharedCall{ctx: ctx, grantCount: tracer{text: guarded.GrantCount}, done: make(chan struct{})}
+	call.command = scriptCommand(ctx, "evalsha", wire.GuardedScript.Hash, guarded.Keys, &call.grantCount, guarded.MoreArgs)
+	n.mu.Lock()
+	lane.queue = append(lane.queue, call)
+	n.dispatchShared(lane)
+	n.mu.Unlock()
+
+	var cause error
+	select {
+	case <-call.done:
+		value, err := call.command.Result()
+		if errors.Is(err, connect.ErrOverLimit) && !guarded.IsCommit() {
+			return nil, errCannotShare
+		}
+		return value, call.explain(err)
+	case <-lane.pool.ctx.Done():
+		cause = connect.ErrReconnected
+	case <-ctx.Done():
+		cause = ctx.Err()
+	}
+	if call.claim() {
+		return nil, &Failure{Outcome: NotSent, Cause: cause}
+	}
+	return nil, cause
+}
+
+// claim reports whether this is the first claim of the call.
+func (c *sharedCall) claim() bool { return !c.isClaimed.Swap(true) }
+
+// explain turns the error of the call's command into one of sendShared.
+func (c *sharedCall) explain(err error) error {
+	switch {
+	case err == nil || err == redis.Nil || err == errCannotShare:
+		return err
+	case !c.grantCount.wasWritten:
+		return &Failure{Outcome: NotSent, Cause: err}
+	case wire.NeedsText(err):
+		return errCannotShare
+	default:
+		return wire.ReadGuardedError(wire.WithoutArguments(err))
+	}
+}
+
+// dispatchShared starts a pipeline if the lane has waiting calls, and room for one more. It needs n.mu.
+func (n *node) dispatchShared(lane *sharedLane) {
+	if len(lane.queue) == 0 || lane.isStarting || lane.pipelines == MaxPipelines {
+		return
+	}
+	lane.pipelines++
+	lane.isStarting = true
+	n.startSender(start{shared: lane})
+}
+
+// serveShared sends one pipeline of the lane.
+func (n *node) serveShared(lane *sharedLane) {
+	// Yield once, so that other runnable callers can add their calls to this pipeline.
+	runtime.Gosched()
+	calls := n.takeShared(lane)
+	var err error
+	if len(calls) > 0 {
+		err = n.exchangeShared(lane.pool, calls)
+	}
+
+	n.mu.Lock()
+	if err == errCannotShare || errors.Is(err, connect.ErrOverLimit) {
+		lane.pauseEnd = time.Now().Add(RefusedPause)
+	}
+	lane.pipelines--
+	n.dispatchShared(lane)
+	n.mu.Unlock()
+
+	for _, call := range calls {
+		// Drop even the replies that have arrived. If one was missing, the others may belong to other calls.
+		if err != nil {
+			call.command.SetVal(nil)
+			call.command.SetErr(err)
+		}
+		close(call.done)
+	}
+}
+
+// takeShared removes the calls for one pipeline from the lane's queue.
+func (n *node) takeShared(lane *sharedLane) []*sharedCall {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	lane.queue = slices.DeleteFunc(lane.queue, func(call *sharedCall) bool { return call.isClaimed.Load() })
+	calls := slices.Clone(lane.queue[:min(len(lane.queue), maxSharedCalls)])
+	lane.queue = slices.Delete(lane.queue, 0, len(calls))
+	lane.isStarting = false
+	n.dispatchShared(lane)
+	return calls
+}
+
+// exchangeShared makes one round trip for the calls whose callers still wait. It fails unless each gets a reply, which
+// may be a refusal.
+func (n *node) exchangeShared(pool *dataPool, calls []*sharedCall) error {
+	// The dialer and the credentials provider see the values of the first caller's context.
+	ctx := context.WithoutCancel(calls[0].ctx)
+	conn, err := n.awaitForData(ctx, pool, false)
+	if err != nil {
+		return err
+	}
+	defer n.giveBackData(pool, conn)
+	if !conn.seemsDirect() || conn.needsTexts() {
+		return errCannotShare
+	}
+	commands := make([]*redis.Cmd, 0, len(calls))
+	for _, call := range calls {
+		if call.claim() {
+			commands = append(commands, call.command)
+		}
+	}
+	if len(commands) == 0 {
+		return nil
+	}
+	silence := conn.watchSilence(firstDataTimeout, maxSharedReplies)
+	err = conn.roundTrip(ctx, commands...)
+	wasSilent := silence.stop()
+	conn.isBroken = err != nil || wasSilent
+	if err != nil && wasSilent {
+		return errSilentData
+	}
+	for _, command := range commands {
+		conn.learnFromShared(command.Err())
+	}
+	return err
+}
+
+// learnFromShared draws the same conclusions from a command's error, which may be nil, as from that of a call with a
+// connection to itself.
+func (c *dataConnection) learnFromShared(err error) {
+	if err == nil || err == redis.Nil {
+		return
+	}
+	c.learnFrom(err)
+	if (dataAttempt{}).mayPassLater(wire.ReadGuardedError(err)) {
+		c.isBroken = true
+	}
+}
+
+// errCannotShare says that a call has written nothing, and must be sent again with a connection to itself.
+var errCannotShare = errors.New("the call cannot share a pipeline")
+
+const (
+	// SharesDataFrom is how many connections for data must be in use before further calls share them. Fewer callers
+	// would seldom meet in a pipeline, and only pay for the hand-off to its goroutine.
+	SharesDataFrom = 2
+	// maxSharedCalls is the most calls in one pipeline. That many keep a server busy for a few milliseconds.
+	maxSharedCalls = 64
+	// maxSharedRequest is the size of the largest call that shares a pipeline.
+	maxSharedRequest = 4 << 10
+	// maxSharedReplies limits the bytes of a pipeline's replies, and so how long a large value delays other callers:
+	// two seconds at slowestUpload.
+	maxSharedReplies = maxSharedCalls * maxSharedRequest
+)
