@@ -30,7 +30,7 @@ pub(super) const JOBS: &[Job] = &[
         is_random: false,
     },
     random("plans", "testing/world/src/lib.rs", &["runs::tests::"]),
-    random("lua", "crates/core/tests/it/main.rs", &["property::"]),
+    random("lua", "crates/core/tests/it/main.rs", &["property::", "guarded::comparison::random"]),
     random("walks", MODELS, &["walks::"]),
     Job {
         name: "scenarios",

@@ -1,6 +1,7 @@
 //! The script for a holder's reads and commits.
 
 mod commands;
+mod comparison;
 mod receipts;
 mod refusals;
 mod topology;
