@@ -88,7 +88,7 @@ fn random_calls_have_the_same_effect_as_in_the_release() {
             let today = bench.play(&case, GUARDED.text);
             for (copy, (released, today)) in released.iter().zip(&today).enumerate() {
                 assert!(
-                    today == released || is_denied_and_late(&case, released, today),
+                    today == released || differs_as_intended(&case, copy, released, today),
                     "{kind}: case {number}, copy {copy}: {}\n0.1.6: {released:?}\ntoday: {today:?}",
                     case.show(),
                 );
@@ -136,12 +136,29 @@ fn writes(node: &mut Node) -> String {
     lines.find(|line| line.starts_with("rdb_changes_since_last_save:")).unwrap().to_owned()
 }
 
-/// The one permitted difference: a denied read may be told that its grant is lost, if that is true.
-fn is_denied_and_late(case: &Case, released: &Effect, today: &Effect) -> bool {
-    let Some(error) = released.reply.error() else { return false };
-    let is_denied = error.contains("is not permitted") || error.contains("the check needs GET");
+/// Whether two effects differ only as intended: in the reply to a call that lacks a permission.
+fn differs_as_intended(case: &Case, copy: usize, released: &Effect, today: &Effect) -> bool {
+    let Some(before) = released.reply.error() else { return false };
+    if today.data != released.data {
+        return false;
+    }
+    let now = today.reply.error().unwrap_or_default();
+    // The release took a lock's key that the user may not read for a lost grant.
+    if now.contains("the check needs GET") && case.copies[copy].rules.starts_with("-get (") {
+        return before.starts_with("NOTHELD") || before.starts_with("NOTALLOWED");
+    }
+    let lacks_get_or_set = before.contains("the check needs GET");
+    if case.call.id.is_some() {
+        // A commit looks for its receipt even if the user may not run SET.
+        let receipt = &today.data[0];
+        let is_of_receipt = today.reply == *receipt || now.starts_with("WRONGTYPE");
+        return lacks_get_or_set && !receipt.is_nil() && is_of_receipt;
+    }
+    // A denied read may hear of a second fault instead.
+    let is_denied = lacks_get_or_set || before.contains("is not permitted");
     let is_late = today.loss.as_ref() == Some(&today.reply);
-    case.call.id.is_none() && is_denied && is_late && today.data == released.data
+    let may_have_two_faults = lacks_get_or_set || case.call.commands.len() > 1;
+    is_denied && (is_late || may_have_two_faults && now.starts_with("NOTALLOWED command"))
 }
 
 /// Describes a copy and its reply, for [`OUTCOMES`].
