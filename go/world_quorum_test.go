@@ -3,8 +3,10 @@ package tenure
 // A marker belongs to a whole server, so each test of a quorum starts its own servers.
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
+	"net"
 	"regexp"
 	"slices"
 	"strings"
@@ -130,10 +132,14 @@ func (w *quorumWorld) user(more ...ClientOption) quorumUser {
 	for range w.sockets {
 		to = append(to, w.newNetwork())
 	}
-	hooks := WithHooks(func(server *redis.Client) {
-		server.AddHook(&tracingHook{network: to[slices.Index(w.sockets, server.Options().Addr)]})
-	})
-	client, err := OpenURL(strings.Join(w.urls, ","), append(more, hooks, WithLogger(slog.New(slog.NewTextHandler(w, nil))))...)
+	// Use a Dialer and not a hook. Without one, a cut during the first login starts a probe for TLS on a real socket,
+	// which stops virtual time.
+	dialer := func(c *Client) {
+		c.options.Dialer = func(ctx context.Context, kind, address string) (net.Conn, error) {
+			return to[slices.Index(w.sockets, address)].dial(ctx, kind, address)
+		}
+	}
+	client, err := OpenURL(strings.Join(w.urls, ","), append(more, dialer, WithLogger(slog.New(slog.NewTextHandler(w, nil))))...)
 	w.ok(err)
 	w.Cleanup(func() {
 		for _, n := range to {
