@@ -32,8 +32,8 @@ func WithReplicas(count int) ClientOption {
 	return func(c *Client) { c.replicas = count }
 }
 
-// WithoutBatches gives each request a script of its own. Use it behind a proxy that shards keys, yet
-// passes for a single server.
+// WithoutBatches gives each request a script of its own, and each call of [Data] a connection of its own. Use it
+// behind a proxy that shards keys, yet passes for a single server.
 func WithoutBatches() ClientOption {
 	return func(c *Client) { c.avoidsBatches = true }
 }
@@ -43,7 +43,8 @@ func WithoutBatches() ClientOption {
 // redisotel.InstrumentTracing: the go-redis client that it gets never connects.
 //
 // Hooks see the secret tokens among a command's arguments. They must pass on their context, or one derived
-// from it, and must not repeat a command. A pipeline has the context values of its first request.
+// from it, and must not repeat a command. A pipeline has the context values of its first request. With hooks,
+// the calls of [Data] share no pipelines, so that each has its caller's context.
 func WithHooks(add func(*redis.Client)) ClientOption {
 	return func(c *Client) {
 		if add != nil {
