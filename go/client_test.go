@@ -55,7 +55,7 @@ func TestAReleaseHasNoGoroutineOfItsOwn(t *testing.T) {
 			<-gate
 			return pass
 		}))
-		answered, _, _ := guard.end("it was released")
+		answered, _, _ := guard.end(errReleased)
 		awaitIdle()
 		stacks := goroutinesIn("(*release).")
 		close(gate)

@@ -173,8 +173,8 @@ func (o ownConnections) send(ctx context.Context, call *wire.GuardedCall) (any, 
 	// Resend only during the first half of the receipt's TTL, so that a copy has the other half to reach the server.
 	// Use the lease clock, since it keeps running while the machine is suspended.
 	lastResend := clock.Now().Add(wire.ReceiptTTL / 2)
-	value, err := o.transport.SendData(ctx, call, func() bool { return clock.Now() < lastResend })
-	if errors.As(err, new(wire.Rejection)) && strings.Contains(err.Error(), "ACL") {
+	value, err := o.transport.SendData(ctx, call, lastResend)
+	if err != nil && errors.As(err, new(wire.Rejection)) && strings.Contains(err.Error(), "ACL") {
 		return nil, fmt.Errorf("%w; Data logs in as the lock's user", err)
 	}
 	return value, err

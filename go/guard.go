@@ -184,7 +184,7 @@ func (g *Guard) Release(ctx context.Context) error {
 		return nil
 	}
 	g.noteCutOff(ctx)
-	answered, loss, isFirst := g.end("it was released")
+	answered, loss, isFirst := g.end(errReleased)
 	if !isFirst {
 		<-g.released
 		return g.result
@@ -196,6 +196,8 @@ func (g *Guard) Release(ctx context.Context) error {
 	close(g.released)
 	return g.result
 }
+
+var errReleased = errors.New("it was released")
 
 // noteCutOff marks the release as a timeout if the holder's context has ended while its lease was still valid. The
 // server detects overload from such reports.
@@ -212,7 +214,7 @@ func (g *Guard) noteCutOff(ctx context.Context) {
 
 // abandon releases the lock on behalf of a holder that has not done so. That holder's Release then returns [ErrLost].
 func (g *Guard) abandon(why string) {
-	if _, _, isFirst := g.end(why); isFirst {
+	if _, _, isFirst := g.end(errors.New(why)); isFirst {
 		g.result = g.Err()
 		close(g.released)
 	}
@@ -220,7 +222,7 @@ func (g *Guard) abandon(why string) {
 
 // end ends the lease and starts the release, unless the guard is already released. It returns the channel for the
 // release's result, and the loss if the lease had ended before.
-func (g *Guard) end(why string) (answered <-chan error, loss error, isFirst bool) {
+func (g *Guard) end(why error) (answered <-chan error, loss error, isFirst bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.isReleased {
@@ -235,7 +237,7 @@ func (g *Guard) end(why string) (answered <-chan error, loss error, isFirst bool
 	}
 	g.release.endsHold = loss == nil
 	g.release.held = g.lock.meter.now() - g.acquired
-	g.finish(errors.New(why))
+	g.finish(why)
 	g.timer.Stop()
 	answered = g.release.start(g.values, g.longestTTL)
 	// Forget the guard only after its release has started, so that Close always finds either the guard or the release.

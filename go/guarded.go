@@ -98,7 +98,7 @@ func (l leases) failure(operation string, kind, cause error) error {
 func (l leases) grants() []wire.GrantID {
 	grants := make([]wire.GrantID, len(l))
 	for i, g := range l {
-		grants[i] = wire.NewGrantID(g.lock.key, g.release.token, g.fencingToken)
+		grants[i] = wire.NewGrantID(g.lock.keys(), g.release.token, g.fencingToken)
 	}
 	return grants
 }
@@ -203,7 +203,7 @@ func (l leases) send(ctx context.Context, route dataRoute, call *wire.GuardedCal
 func sendGuarded(ctx context.Context, route dataRoute, call *wire.GuardedCall) (any, error) {
 	value, err := route.send(ctx, call)
 	retryEnd := clock.Now().Add(maxLimit)
-	for errors.As(err, new(wire.Migrating)) && clock.Until(retryEnd) > 0 {
+	for err != nil && errors.As(err, new(wire.Migrating)) && clock.Until(retryEnd) > 0 {
 		select {
 		case <-time.After(migrationPause):
 		case <-ctx.Done():
@@ -250,7 +250,7 @@ func (l leases) admit(ctx context.Context, operation string, route dataRoute, ca
 		return l.unapplied(operation, endOf(ctx))
 	}
 	err := l[0].lock.client.checkColocation(ctx, route.client(), call.ColocatedKeys)
-	if errors.As(err, new(notColocated)) {
+	if err != nil && errors.As(err, new(notColocated)) {
 		return l.failure(operation, ErrInvalid, err)
 	}
 	if err != nil {
@@ -324,7 +324,7 @@ func collectCommands(rdb redis.UniversalClient, queue func(redis.Pipeliner)) ([]
 	if pipe.triedToSend {
 		return nil, errOnlyQueue
 	}
-	var commands [][]any
+	commands := make([][]any, 0, pipe.Len())
 	for _, command := range pipe.Cmds() {
 		// These commands never get a reply. Set an error on each, or the user could mistake its zero value for a reply.
 		command.SetErr(errNoReply)

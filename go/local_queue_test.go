@@ -232,6 +232,20 @@ func TestRenewalsReleasesAndHandOversPassABacklogOfAttempts(t *testing.T) {
 	})
 }
 
+func TestOverdueAttemptsLeaveMostOfTheWindowToOthers(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		u := w.user()
+		u.set(silence)
+		for range flow.WindowSize {
+			go u.Lock(w.key+randomHex(8), Options{}).TryAcquire(w.Context())
+		}
+		awaitIdle()
+		w.check(len(u.flow.Window) == flow.WindowSize, "the attempts have taken %d slots", len(u.flow.Window))
+		time.Sleep(300 * time.Millisecond)
+		w.check(len(u.flow.Window) <= flow.WindowSize/16, "overdue attempts keep %d slots", len(u.flow.Window))
+	})
+}
+
 func TestATryDoesNotOvertakeTheUndoOfItsClient(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		guard := w.hold(w.user().lock)

@@ -49,14 +49,14 @@ func newWaiters() *waiters {
 
 // add registers a waiter for the messages about its lock token. It also returns the abandoned successor watch that the
 // waiter takes over, if any.
-func (w *waiters) add(key, token string) (*waiter, successorWatch) {
-	added := &waiter{wakeup: make(chan int64, 1), watch: make(chan successorWatch, 1)}
+func (w *waiters) add(key, token string, added *waiter) successorWatch {
+	*added = waiter{wakeup: make(chan int64, 1), watch: make(chan successorWatch, 1)}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.byToken[token] = added
 	added.suspicion = w.abandoned[key]
 	delete(w.abandoned, key)
-	return added, added.suspicion
+	return added.suspicion
 }
 
 // remove unregisters a waiter. It reports whether the waiter leaves a successor watch behind, and when that is due.

@@ -26,13 +26,17 @@ func NewControl() *Control { return &Control{Window: make(Window, WindowSize)} }
 func (w Window) Leave() { <-w }
 
 // TimeInWindow starts the timer that frees an attempt's slot once the attempt is overdue. Attempts at one silent node
-// of a cluster must not fill the window for the other nodes.
+// of a cluster must not fill the window for the other nodes. It returns nil while the window is nearly empty, since so
+// few attempts cannot fill it.
 func (f *Control) TimeInWindow() (overdue *time.Timer) {
+	if len(f.Window) <= untimedSlots {
+		return nil
+	}
 	return time.AfterFunc(overdueAfter, f.Window.Leave)
 }
 
 func (f *Control) LeaveWindow(overdue *time.Timer) {
-	if overdue.Stop() {
+	if overdue == nil || overdue.Stop() {
 		f.Window.Leave()
 	}
 }
@@ -53,6 +57,8 @@ func (f *Control) CheckUndos() error {
 const (
 	// WindowSize limits the concurrent attempts of a client. That many take a server about 20 ms.
 	WindowSize = 512
+	// untimedSlots is the most slots that attempts can keep until their own time limit.
+	untimedSlots = WindowSize / 16
 	// MaxFailedUndos is the number of failed undos at which no new acquisition begins. It bounds the goroutines that an
 	// outage leaves.
 	MaxFailedUndos = 4096

@@ -88,7 +88,7 @@ func newBatch(members []*call) *call {
 
 // split decodes the reply to a batch, and gives each member its answer.
 func (c *call) split(reply any) error {
-	answers, err := c.batch.Decode(c.number.text, reply)
+	answers, err := c.batch.Decode(c.number.String(), reply)
 	for i, answer := range answers {
 		c.members[i].answer = answer
 		c.members[i].err = answer.Refusal()

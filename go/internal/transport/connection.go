@@ -2,6 +2,7 @@ package transport
 
 import (
 	"context"
+	"strconv"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -59,6 +60,8 @@ type connection struct {
 	isOneServer bool
 	// nextProbe is when the check for a proxy may run again, and nextEvalsha when to try a refused EVALSHA again.
 	nextProbe, nextEvalsha time.Time
+	// awaited tracks the one reply that a pipeline on this connection awaits.
+	awaited awaitedReply
 }
 
 func (n *node) newConnection() *connection {
@@ -122,20 +125,24 @@ func (c *connection) learnFrom(err error) {
 	}
 }
 
-// tracer is a command argument that notes when go-redis writes it. No error of go-redis tells whether a command was
-// written.
+// tracer is a number among a command's arguments that notes when go-redis writes it. No error of go-redis tells
+// whether a command was written.
 type tracer struct {
-	text       string
+	value      uint64
 	wasWritten bool
+	// buffer has room for the digits, which saves two allocations for each command.
+	buffer [20]byte
 }
+
+func (t *tracer) digits() []byte { return strconv.AppendUint(t.buffer[:0], t.value, 10) }
 
 func (t *tracer) MarshalBinary() ([]byte, error) {
 	t.wasWritten = true
-	return []byte(t.text), nil
+	return t.digits(), nil
 }
 
 // String returns the argument as hooks show it.
-func (t *tracer) String() string { return t.text }
+func (t *tracer) String() string { return strconv.FormatUint(t.value, 10) }
 
 // RefusedPause is how long a connection waits before it tries a refused optional command again. That keeps a user that
 // lacks the permission from filling the server's log.

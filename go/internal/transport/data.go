@@ -10,15 +10,16 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"example.com/tenure/internal/clock"
 	"example.com/tenure/internal/connect"
 	"example.com/tenure/internal/wire"
 )
 
 // SendData runs a guarded call at the primary of its lock, and resends it after transient errors until ctx ends. If the
-// outcome is [Refused], nothing was written. mayResend reports whether the first copy's receipt would still keep
+// outcome is [Refused], nothing was written. Until lastResend, the first copy's receipt would still keep
 // another copy from running twice. For a commit, the returned value may be a [Replicated].
-func (t *Transport) SendData(ctx context.Context, call *wire.GuardedCall, mayResend func() bool) (any, error) {
-	attempt := dataAttempt{call: call, silenceTimeout: firstDataTimeout, mayResend: mayResend}
+func (t *Transport) SendData(ctx context.Context, call *wire.GuardedCall, lastResend clock.Instant) (any, error) {
+	attempt := dataAttempt{call: call, silenceTimeout: firstDataTimeout, lastResend: lastResend}
 	mayHaveWritten := false
 	clientLimitEnd := time.Now().Add(clientLimitTimeout)
 	for pause := time.Duration(0); ; pause = min(2*pause+minResendPause, maxResendPause) {
@@ -37,7 +38,7 @@ func (t *Transport) SendData(ctx context.Context, call *wire.GuardedCall, mayRes
 		}
 		if ctx.Err() == nil && attempt.mayPassLater(err) {
 			t.directory.refresh()
-			if t.pause(ctx, pause) && mayResend() {
+			if t.pause(ctx, pause) && attempt.mayResend() {
 				attempt = attempt.next(err)
 				continue
 			}
@@ -59,10 +60,12 @@ type dataAttempt struct {
 	// one.
 	needsNewConnection bool
 	isResend           bool
-	mayResend          func() bool
+	lastResend         clock.Instant
 	// wantsWait says that a WAIT behind this copy would cover the commit.
 	wantsWait bool
 }
+
+func (a dataAttempt) mayResend() bool { return clock.Now() < a.lastResend }
 
 func (a dataAttempt) next(err error) dataAttempt {
 	a.isResend = true

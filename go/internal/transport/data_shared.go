@@ -69,8 +69,8 @@ func (n *node) sharedLaneFor(pool *dataPool, attempt dataAttempt) *sharedLane {
 // sendShared sends one copy of a guarded call in the lane's next pipeline. Its errors are those of [SendGuarded], and
 // [errCannotShare].
 func (n *node) sendShared(ctx context.Context, lane *sharedLane, guarded *wire.GuardedCall) (any, error) {
-	call := &sharedCall{ctx: ctx, grantCount: tracer{text: guarded.GrantCount}, done: make(chan struct{})}
-	call.command = scriptCommand(ctx, "evalsha", wire.GuardedScript.Hash, guarded.Keys, &call.grantCount, guarded.MoreArgs)
+	call := &sharedCall{ctx: ctx, grantCount: tracer{value: uint64(guarded.GrantCount)}, done: make(chan struct{})}
+	call.command = scriptCommand(ctx, "evalsha", wire.GuardedScript.HashWord, guarded.Keys, &call.grantCount, guarded.MoreArgs)
 	n.mu.Lock()
 	lane.queue = append(lane.queue, call)
 	n.dispatchShared(lane)

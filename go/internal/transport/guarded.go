@@ -3,6 +3,8 @@ package transport
 import (
 	"context"
 	"errors"
+	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 
@@ -21,8 +23,8 @@ type Scripter interface {
 // SendGuarded runs a guarded call on rdb, and returns the script's reply. Nothing has run after [NotSent], a
 // [wire.Rejection] or a [wire.MissingGrant].
 func SendGuarded(ctx context.Context, rdb Scripter, call *wire.GuardedCall) (any, error) {
-	gate := &gate{text: call.GrantCount}
-	args := append([]any{gate}, call.MoreArgs...)
+	gate := &gate{text: strconv.Itoa(call.GrantCount)}
+	args := slices.Concat([]any{gate}, call.MoreArgs)
 	value, err := rdb.EvalSha(ctx, wire.GuardedScript.Hash, call.Keys, args...).Result()
 	if wire.NeedsText(err) {
 		value, err = rdb.Eval(ctx, wire.GuardedScript.Text, call.Keys, args...).Result()

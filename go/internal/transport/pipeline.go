@@ -3,7 +3,6 @@ package transport
 import (
 	"context"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -26,9 +25,10 @@ type call struct {
 	number  tracer
 	command *redis.Cmd
 
-	// answer is the decoded reply. It may be shared with other members of a batch.
-	answer *wire.Answer
-	err    error
+	// answer is the decoded reply. It points to decoded, or to an answer that members of a batch may share.
+	answer  *wire.Answer
+	decoded wire.Answer
+	err     error
 }
 
 // pipeline sends requests of one lane over one connection. One of renewals may also carry requests of other lanes, which
@@ -129,7 +129,7 @@ func (p pipeline) roundTrip(ctx context.Context, commands ...*redis.Cmd) error {
 }
 
 func (p pipeline) newAwaitedReply() *awaitedReply {
-	return &awaitedReply{
+	p.awaited = awaitedReply{
 		node:         p.node,
 		conn:         p.connection,
 		lane:         p.lane,
@@ -138,6 +138,7 @@ func (p pipeline) newAwaitedReply() *awaitedReply {
 		replicaLimit: p.replicaLimit(),
 		abort:        p.close,
 	}
+	return &p.awaited
 }
 
 func (c *connection) newCall(r *request) *call {
@@ -153,7 +154,7 @@ func (p pipeline) eval(ctx context.Context, calls []*call) {
 		onlyTexts := round == 2 || p.needsTexts()
 		isLoaded := map[*wire.Script]bool{}
 		for _, call := range calls {
-			call.number.text = strconv.FormatUint(p.node.transport.requests.Add(1), 10)
+			call.number.value = p.node.transport.requests.Add(1)
 			call.prepare(ctx, onlyTexts || round == 1 && !isLoaded[call.script])
 			isLoaded[call.script] = true
 		}
@@ -239,8 +240,8 @@ func (c *call) read() error {
 	if c.batch != nil {
 		return c.split(reply)
 	}
-	answer, err := wire.Decode(c.request.body, c.number.text, reply)
-	c.answer = &answer
+	c.decoded, err = wire.Decode(c.request.body, string(c.number.digits()), reply)
+	c.answer = &c.decoded
 	return err
 }
 

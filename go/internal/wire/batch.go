@@ -74,7 +74,7 @@ func (b Batch) Encode() Call {
 	} else {
 		args = []string{count, millis(FenceRetention), kind.entryEnd, others(kind.otherLibraries), strings.Join(tokens, " "), ""}
 	}
-	return Call{script: kind.script, keys: keys, args: args}
+	return scriptCall(kind.script, keys, args)
 }
 
 func keysAndToken(member Request) (Keys, string) {
@@ -87,17 +87,17 @@ func keysAndToken(member Request) (Keys, string) {
 
 func (b Batch) encodeRenewals() Call {
 	kind := b.kind()
-	call := Call{script: RenewScript}
-	call.args = []string{strconv.Itoa(len(b)), millis(kind.ttl), wordIf(kind.withFence, fenceTTL(kind.ttl))}
+	var keys []string
+	args := []string{strconv.Itoa(len(b)), millis(kind.ttl), wordIf(kind.withFence, fenceTTL(kind.ttl))}
 	for _, member := range b {
 		renew := member.(Renew)
-		call.keys = append(call.keys, renew.Lock)
+		keys = append(keys, renew.Lock)
 		if kind.withFence {
-			call.keys = append(call.keys, renew.Fence)
+			keys = append(keys, renew.Fence)
 		}
-		call.args = append(call.args, renew.Token)
+		args = append(args, renew.Token)
 	}
-	return call
+	return scriptCall(RenewScript, keys, args)
 }
 
 // Decode returns an answer for each member. Members that the reply does not mention have succeeded, and share one

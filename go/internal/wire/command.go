@@ -1,9 +1,11 @@
 package wire
 
+import "slices"
+
 // Command is a request without a script.
 type Command struct {
 	key   string
-	words []string
+	words []any
 	read  func(reply any) Answer
 }
 
@@ -11,11 +13,11 @@ func (c Command) Key() string { return c.key }
 
 func (Command) Script() *Script { return nil }
 
-func (c Command) Encode(bool) Call { return Call{args: c.words} }
+func (c Command) Encode(bool) Call { return Call{words: slices.Clone(c.words)} }
 
 // Hello asks the server of a key what it is. The answer is [Standalone] or [Done].
 func Hello(key string) Command {
-	return Command{key: key, words: []string{"hello", "2"}, read: func(reply any) Answer {
+	return Command{key: key, words: []any{"hello", "2"}, read: func(reply any) Answer {
 		if ReadGreeting(reply).IsStandalone {
 			return Answer{Kind: Standalone}
 		}
@@ -25,7 +27,7 @@ func Hello(key string) Command {
 
 // Exists asks whether a lock's key exists. The answer is [Free] if it does not, and otherwise [Done].
 func Exists(key string) Command {
-	return Command{key: key, words: []string{"exists", key}, read: func(reply any) Answer {
+	return Command{key: key, words: []any{"exists", key}, read: func(reply any) Answer {
 		if reply == int64(0) {
 			return Answer{Kind: Free}
 		}
@@ -37,13 +39,13 @@ func Exists(key string) Command {
 // answer is [Done].
 func TrackingOff(key string) Command {
 	read := func(any) Answer { return Answer{Kind: Done} }
-	return Command{key: key, words: []string{"client", "tracking", "off"}, read: read}
+	return Command{key: key, words: []any{"client", "tracking", "off"}, read: read}
 }
 
 // CountSubscribers asks whether a channel has a subscriber. The command has no key, and the answer is [NoSubscriber] or
 // [Done].
 func CountSubscribers(channel string) Command {
-	return Command{words: []string{"pubsub", "numsub", channel}, read: func(reply any) Answer {
+	return Command{words: []any{"pubsub", "numsub", channel}, read: func(reply any) Answer {
 		if flatten(reply).Text(1) == "0" {
 			return Answer{Kind: NoSubscriber}
 		}

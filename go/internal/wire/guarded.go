@@ -7,10 +7,8 @@ import (
 	"cmp"
 	"crypto/sha1"
 	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -20,30 +18,30 @@ import (
 
 // GrantID identifies a grant to the server or database of guarded data.
 type GrantID struct {
-	key string
+	key, fence string
 	// Holder is the SHA-1 of the lock token, which stands for that secret in traces, logs and tables.
 	Holder       string
 	FencingToken int64
 }
 
 // NewGrantID returns the ID of a grant, which has only a digest of the lock token.
-func NewGrantID(key, token string, fencingToken int64) GrantID {
+func NewGrantID(keys Keys, token string, fencingToken int64) GrantID {
 	digest := sha1.Sum([]byte(token))
-	return GrantID{key: key, Holder: hex.EncodeToString(digest[:]), FencingToken: fencingToken}
+	return GrantID{key: keys.Lock, fence: keys.Fence, Holder: hexOf(digest[:]), FencingToken: fencingToken}
 }
 
 // RowName returns the name of the lock's row in tenure_fences. It is the SHA-256 of the key, so that neither the key's
 // length nor a collation matters.
 func (g GrantID) RowName() string {
 	digest := sha256.Sum256([]byte(g.key))
-	return hex.EncodeToString(digest[:])
+	return hexOf(digest[:])
 }
 
 // GuardedCall is one commit, or the reads of one script.
 type GuardedCall struct {
 	Keys []string
 	// GrantCount is the script's first argument, and MoreArgs are the others.
-	GrantCount string
+	GrantCount int
 	MoreArgs   []any
 	// ColocatedKeys are the keys of the locks and then of the data, which must all be on one server.
 	ColocatedKeys []string
@@ -51,8 +49,8 @@ type GuardedCall struct {
 	Receipt TouchReceipt
 	// Size is the approximate number of bytes, once [GuardedCall.Measure] has run.
 	Size int
-	// names has the name of each command.
-	names []string
+	// commands has the words of each command, of which errors show the name.
+	commands [][]any
 }
 
 // NewGuardedRead builds the call for these reads, and checks their form. The reply is that of a single command, or a
@@ -98,13 +96,19 @@ func newGuardedCall(grants []GrantID, commands [][]any, keepsReceipt time.Durati
 		return nil, fmt.Errorf("the call has %d commands, and would block the server; the limit is %d, so give "+
 			"each command several values, or split the work", len(commands), maxCommands)
 	}
-	call := &GuardedCall{}
-	call.GrantCount = strconv.Itoa(len(grants))
-	call.MoreArgs = []any{keepsReceipt.Milliseconds()}
-	var lockKeys []string
+	wordCount := 0
+	for _, words := range commands {
+		wordCount += len(words)
+	}
+	call := &GuardedCall{
+		Keys:          make([]string, 0, len(commands)+2*len(grants)+1),
+		GrantCount:    len(grants),
+		MoreArgs:      append(make([]any, 0, 1+2*len(grants)+wordCount), keepsReceipt.Milliseconds()),
+		ColocatedKeys: make([]string, 0, len(grants)+len(commands)),
+		commands:      commands,
+	}
 	for _, grant := range grants {
 		call.ColocatedKeys = append(call.ColocatedKeys, grant.key)
-		lockKeys = append(lockKeys, grant.key, FenceKey(grant.key))
 		call.MoreArgs = append(call.MoreArgs, grant.Holder, grant.FencingToken)
 	}
 	for i, words := range commands {
@@ -113,13 +117,14 @@ func newGuardedCall(grants []GrantID, commands [][]any, keepsReceipt time.Durati
 		if !hasName || !hasKey {
 			return nil, fmt.Errorf("command %d must begin with a name and a key, each a string of its own", i+1)
 		}
-		call.names = append(call.names, name)
 		call.Keys = append(call.Keys, key)
+		call.ColocatedKeys = append(call.ColocatedKeys, key)
 		call.MoreArgs = append(call.MoreArgs, name, len(words)-2)
 		call.MoreArgs = append(call.MoreArgs, words[2:]...)
 	}
-	call.ColocatedKeys = slices.Concat(call.ColocatedKeys, call.Keys)
-	call.Keys = append(call.Keys, lockKeys...)
+	for _, grant := range grants {
+		call.Keys = append(call.Keys, grant.key, grant.fence)
+	}
 	return call, nil
 }
 
@@ -179,11 +184,12 @@ func (c *GuardedCall) ReadOutcome(outcome any) error {
 	text, _ := outcome.(string)
 	digits, failure, _ := strings.Cut(text, " ")
 	number, err := strconv.Atoi(digits)
-	if err != nil || number < 1 || number > len(c.names) {
+	if err != nil || number < 1 || number > len(c.commands) {
 		return ErrStrayReply
 	}
+	name, _ := wordAt(c.commands[number-1], 0)
 	return Rejection(fmt.Sprintf("command %d (%s) has failed; earlier commands were applied, and later ones "+
-		"were not: %s", number, strings.ToUpper(c.names[number-1]), failure))
+		"were not: %s", number, strings.ToUpper(name), failure))
 }
 
 // Rejection is the error of a guarded call that cannot succeed as it is. Its text says what the call has changed, if

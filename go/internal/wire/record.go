@@ -104,7 +104,7 @@ func (r ReadRecord) Key() string { return r.Lock }
 func (ReadRecord) Script() *Script { return ReadRecordScript }
 
 func (r ReadRecord) Encode(bool) Call {
-	return Call{script: ReadRecordScript, keys: []string{r.Lock, RecordKey(r.Lock, r.Name)}}
+	return scriptCall(ReadRecordScript, []string{r.Lock, RecordKey(r.Lock, r.Name)}, nil)
 }
 
 func decodeReading(number string, fields replyFields) (Answer, error) {

@@ -27,8 +27,7 @@ func (Misconfigured) RedisError() {}
 // IsRefusal reports whether the server has refused a request, or the login before it. That request cannot
 // arrive later.
 func IsRefusal(err error) bool {
-	var answer redis.Error
-	return errors.As(err, &answer)
+	return err != nil && errors.As(err, new(redis.Error))
 }
 
 // IsMisconfigured reports whether the error is [Misconfigured].

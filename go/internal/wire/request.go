@@ -158,7 +158,7 @@ func newCall(script *Script, keys []string, args ...string) Call {
 	for args[len(args)-1] == "" {
 		args = args[:len(args)-1]
 	}
-	return Call{script: script, keys: keys, args: args}
+	return scriptCall(script, keys, args)
 }
 
 func wordIf(isSet bool, word string) string {
