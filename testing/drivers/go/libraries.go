@@ -70,7 +70,7 @@ func connect(options redis.UniversalOptions) []*redis.Client {
 	}
 	var clients []*redis.Client
 	for _, server := range options.Addrs {
-		clients = append(clients, redis.NewClient(&redis.Options{Addr: server}))
+		clients = append(clients, redis.NewClient(&redis.Options{Addr: server, PoolSize: options.PoolSize}))
 	}
 	return clients
 }

@@ -9,9 +9,9 @@ import { setTimeout as sleep } from "node:timers/promises";
  * sells one item or throws. The optional `newBatcher` takes a key, a wait and that shop. It returns
  * a function that sells to an order ID, and returns null if the lock was busy.
  */
-export async function sell([key, ...words], acquireWithin, deduct, newBatcher) {
+export async function sell([keys, ...words], acquireWithin, deduct, newBatcher) {
   const [callers, wait, retry, warmUp, time] = words.slice(0, -2).map(Number);
-  const buy = buyerFor(words.at(-2), Number(words.at(-1)));
+  const buyers = keys.split(",").map((key) => buyerFor(key, words.at(-2), Number(words.at(-1))));
   const measuredFrom = performance.now() + warmUp;
   const end = measuredFrom + time;
   let held = 0;
@@ -38,13 +38,13 @@ export async function sell([key, ...words], acquireWithin, deduct, newBatcher) {
   }
 
   // A buyer returns false if the lock was busy for the whole wait.
-  function buyerFor(work, amount) {
+  function buyerFor(key, work, amount) {
     if (work === "hold") {
-      return () => buyAlone(() => sleep(amount));
+      return () => buyAlone(key, () => sleep(amount));
     }
     const shop = { stock: `${key}:stock`, orders: `${key}:orders`, replicas: amount };
     if (work === "sell") {
-      return () => buyAlone((guard) => deduct(shop, randomUUID(), guard));
+      return () => buyAlone(key, (guard) => deduct(shop, randomUUID(), guard));
     }
     if (work === "batch" && newBatcher) {
       const submit = newBatcher(key, wait, shop);
@@ -53,7 +53,7 @@ export async function sell([key, ...words], acquireWithin, deduct, newBatcher) {
     throw new Error(`unknown work ${work}`);
   }
 
-  async function buyAlone(work) {
+  async function buyAlone(key, work) {
     const guard = await timed(() => acquireWithin(key, wait, retry));
     if (guard === null) {
       return false;
@@ -67,8 +67,10 @@ export async function sell([key, ...words], acquireWithin, deduct, newBatcher) {
   }
 
   async function call(number) {
+    const own = buyers.filter((_, item) => item % callers === number % buyers.length);
     await sleep(((warmUp / 2) * number) / callers);
-    while (performance.now() < end) {
+    for (let nth = 0; performance.now() < end; nth += 1) {
+      const buy = own[nth % own.length];
       try {
         if (await buy()) {
           all += 1;

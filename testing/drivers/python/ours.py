@@ -14,7 +14,7 @@ from typing import Generic, NoReturn, TypeVar
 
 import tenure
 import tenure.asyncio
-from sale import NotSold, Sale
+from sale import Item, NotSold, Sale
 from turns import Loop
 
 L = TypeVar("L", tenure.Lock, tenure.asyncio.Lock)
@@ -220,39 +220,41 @@ class AsyncioProgram(Program[tenure.asyncio.Lock, tenure.asyncio.Guard]):
 
     async def _sell_in_batches(self, sale: Sale) -> str:
         async def sell_all(
-            guard: tenure.asyncio.Guard, _key: str, orders: dict[str, None]
+            guard: tenure.asyncio.Guard, key: str, orders: dict[str, None]
         ) -> dict[str, bool]:
-            await self.deduct(sale, guard, *orders)
+            await self.deduct(sale, Item(key), guard, *orders)
             return dict.fromkeys(orders, True)
 
         batcher = tenure.asyncio.Batcher(self._lock, sell_all, wait=sale.wait)
 
-        async def submit(order_id: str) -> bool:
+        async def submit(item: Item, order_id: str) -> bool:
             try:
-                return await batcher.submit(sale.key, order_id, None)
+                return await batcher.submit(item.key, order_id, None)
             except tenure.Busy:
                 return False
 
         return await sale.run_in_batches(submit, tenure.Error)
 
-    async def acquire_for(self, sale: Sale) -> tenure.asyncio.Guard | None:
+    async def acquire_for(self, sale: Sale, item: Item) -> tenure.asyncio.Guard | None:
         """Returns `None` if the lock was busy for the whole wait."""
         try:
-            return await self._lock(sale.key).acquire(wait=sale.wait)
+            return await self._lock(item.key).acquire(wait=sale.wait)
         except tenure.Busy:
             return None
 
-    async def deduct(self, sale: Sale, guard: tenure.asyncio.Guard, *order_ids: str) -> None:
+    async def deduct(
+        self, _sale: Sale, item: Item, guard: tenure.asyncio.Guard, *order_ids: str
+    ) -> None:
         """Sells one item to each order."""
-        checks = [("SISMEMBER", sale.orders, order_id) for order_id in order_ids]
-        stock, *are_sold = await guard.data.read_all([("GET", sale.stock), *checks])
+        checks = [("SISMEMBER", item.orders, order_id) for order_id in order_ids]
+        stock, *are_sold = await guard.data.read_all([("GET", item.stock), *checks])
         if any(are_sold):
             raise NotSold("the order is not new")
         left = int(stock or 0)
         if left < len(order_ids):
             raise NotSold("sold out")
         await guard.data.commit(
-            [("SET", sale.stock, left - len(order_ids)), ("SADD", sale.orders, *order_ids)]
+            [("SET", item.stock, left - len(order_ids)), ("SADD", item.orders, *order_ids)]
         )
 
 

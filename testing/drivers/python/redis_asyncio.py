@@ -10,7 +10,7 @@ from redis.asyncio import Redis
 from redis.asyncio.lock import Lock
 from redis.exceptions import LockError, RedisError
 
-from sale import NotSold, Sale
+from sale import Item, NotSold, Sale
 from turns import Loop
 
 # As long as a commit of tenure waits.
@@ -45,9 +45,9 @@ class Program:
                 return await Sale(*rest).run(self, RedisError)
         raise ValueError(f"unknown order {words}")
 
-    async def acquire_for(self, sale: Sale) -> Lock | None:
+    async def acquire_for(self, sale: Sale, item: Item) -> Lock | None:
         """Polls by itself, since the library's own wait has no jitter."""
-        lock = self._new_lock(sale.key)
+        lock = self._new_lock(item.key)
         deadline = time.monotonic() + sale.wait
         while time.monotonic() < deadline:
             if await lock.acquire(blocking=False):
@@ -55,18 +55,18 @@ class Program:
             await asyncio.sleep(min(random.uniform(0, sale.retry), deadline - time.monotonic()))
         return None
 
-    async def deduct(self, sale: Sale, _lock: Lock, order_id: str) -> None:
+    async def deduct(self, sale: Sale, item: Item, _lock: Lock, order_id: str) -> None:
         """Sells one item. Each request has a connection to itself, so WAIT blocks no poller."""
-        if await self._client.sismember(sale.orders, order_id):
+        if await self._client.sismember(item.orders, order_id):
             raise NotSold("the order is not new")
-        left = int(await self._client.get(sale.stock) or 0)
+        left = int(await self._client.get(item.stock) or 0)
         if left <= 0:
             raise NotSold("sold out")
         # The library's own transaction ends with EXEC, so WAIT would need another round trip.
         writes = self._client.pipeline(transaction=False)
         writes.execute_command("MULTI")
-        writes.set(sale.stock, left - 1)
-        writes.sadd(sale.orders, order_id)
+        writes.set(item.stock, left - 1)
+        writes.sadd(item.orders, order_id)
         writes.execute_command("EXEC")
         if sale.replicas:
             writes.wait(sale.replicas, REPLICA_WAIT_MS)

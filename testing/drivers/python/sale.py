@@ -1,6 +1,7 @@
 """The order `sale`, for tasks. ../README.md describes it."""
 
 import asyncio
+import itertools
 import secrets
 import time
 from collections.abc import Awaitable, Callable
@@ -16,34 +17,42 @@ class Held(Protocol):
 H = TypeVar("H", bound=Held)
 T = TypeVar("T")
 
-# Sells one item to an order ID, or returns false if the lock was busy for the whole wait.
-Submit = Callable[[str], Awaitable[bool]]
-
 
 class NotSold(Exception):
     """A hold has sold nothing, or too few replicas have its sale."""
 
 
+class Item:
+    """The keys of an item's lock and data."""
+
+    def __init__(self, key: str) -> None:
+        self.key = key
+        self.stock = f"{key}:stock"
+        self.orders = f"{key}:orders"
+
+
+# Sells an item to an order ID, or returns false if the lock was busy for the whole wait.
+Submit = Callable[[Item, str], Awaitable[bool]]
+
+
 class Seller(Protocol[H]):
     """The calls of one library."""
 
-    async def acquire_for(self, sale: "Sale") -> H | None:
+    async def acquire_for(self, sale: "Sale", item: Item) -> H | None:
         """Returns `None` if the lock was busy for the whole wait."""
 
-    async def deduct(self, sale: "Sale", held: H, order_id: str, /) -> None:
+    async def deduct(self, sale: "Sale", item: Item, held: H, order_id: str, /) -> None:
         """Sells one item."""
 
 
 class Sale:
     """One order `sale`, which begins when this is created."""
 
-    def __init__(self, key: str, callers: str, *words: str) -> None:
+    def __init__(self, keys: str, callers: str, *words: str) -> None:
         *millis, work, amount = words
         if work not in ("hold", "sell", "batch"):
             raise ValueError(f"unknown work {work}")
-        self.key = key
-        self.stock = f"{key}:stock"
-        self.orders = f"{key}:orders"
+        self._items = [Item(key) for key in keys.split(",")]
         self.replicas = 0 if work == "hold" else int(amount)
         self.is_batched = work == "batch"
         self.wait, self.retry, self._warm_up, length = (int(word) / 1000 for word in millis)
@@ -61,25 +70,28 @@ class Sale:
         """Returns the answer, when the last call has ended."""
         if self.is_batched:
             raise ValueError("this library has no batches")
-        return await self._run(lambda: self._buy(seller), failure)
+        return await self._run(lambda item: self._buy(seller, item), failure)
 
     async def run_in_batches(self, submit: Submit, failure: type[Exception]) -> str:
         """The same for the work `batch`."""
-        return await self._run(lambda: self._timed(submit(secrets.token_hex(16))), failure)
+        return await self._run(
+            lambda item: self._timed(submit(item, secrets.token_hex(16))), failure
+        )
 
-    async def _run(self, buy: Callable[[], Awaitable[bool]], failure: type[Exception]) -> str:
+    async def _run(self, buy: Callable[[Item], Awaitable[bool]], failure: type[Exception]) -> str:
         callers = [self._call(number, buy, failure) for number in range(self._callers)]
         await asyncio.gather(*callers)
         longest = round(self._longest * 1_000_000)
         return f"outcomes {self._held} {self._unknown} {self._timeouts} {longest} {self._all}"
 
     async def _call(
-        self, number: int, buy: Callable[[], Awaitable[bool]], failure: type[Exception]
+        self, number: int, buy: Callable[[Item], Awaitable[bool]], failure: type[Exception]
     ) -> None:
+        items = itertools.cycle(self._items[number % len(self._items) :: self._callers])
         await asyncio.sleep(self._warm_up / 2 * number / self._callers)
         while time.monotonic() < self._end:
             try:
-                self._count(await buy())
+                self._count(await buy(next(items)))
             except (failure, NotSold):
                 self._unknown += 1
 
@@ -90,13 +102,13 @@ class Sale:
         else:
             self._timeouts += int(self._is_measuring())
 
-    async def _buy(self, seller: Seller[H]) -> bool:
-        held = await self._timed(seller.acquire_for(self))
+    async def _buy(self, seller: Seller[H], item: Item) -> bool:
+        held = await self._timed(seller.acquire_for(self, item))
         if held is None:
             return False
         try:
             if self._hold is None:
-                await seller.deduct(self, held, secrets.token_hex(16))
+                await seller.deduct(self, item, held, secrets.token_hex(16))
             else:
                 await asyncio.sleep(self._hold)
         finally:

@@ -33,7 +33,7 @@ pub(super) fn measure(
         program.order(&callers.order_for_buyers(&key, &arrivals))?;
         schedules.push(arrivals);
     }
-    let costs = Costs::during(stage, callers.warm_up, time)?;
+    let costs = Costs::during(stage, &[], callers.warm_up, time)?;
     let mut calls = Vec::new();
     for (program, arrivals) in programs.iter().zip(&schedules) {
         let (_, answer) = program.answer()?;

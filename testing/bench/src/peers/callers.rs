@@ -4,13 +4,15 @@ use std::time::Duration;
 
 use tenure_system::Program;
 
-use super::row::{BenchRow, Demand, HOT_PROCESSES, Rate};
+use super::row::{BenchRow, Demand, HOT_PROCESSES, Processes, Rate};
 use crate::Trouble;
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Callers {
     pub(super) processes: usize,
     pub(super) per_process: u32,
+    /// The connections in each pool of a plain lock; `None` for its client's default.
+    pub(super) pool_size: Option<u32>,
     wait_ms: u32,
     /// The longest pause of a plain lock between two tries.
     retry_ms: u32,
@@ -34,6 +36,7 @@ impl Callers {
             BenchRow::Sale(Demand::Workers, storage) => Some(Self {
                 processes: HOT_PROCESSES,
                 per_process: 4,
+                pool_size: None,
                 wait_ms: 5_000,
                 retry_ms: 200,
                 warm_up: Duration::from_millis(300),
@@ -43,6 +46,7 @@ impl Callers {
             BenchRow::Sale(Demand::Crowd, storage) => Some(Self {
                 processes: 80,
                 per_process: 10,
+                pool_size: None,
                 wait_ms: 1_000,
                 // More frequent polls saturate a small host, and so slow the plain lock.
                 retry_ms: 1_000,
@@ -60,13 +64,21 @@ impl Callers {
                 warm_up: Duration::from_millis(if rate == Rate::OneAndAHalf { 2_000 } else { 500 }),
                 ..Self::of(BenchRow::Sale(Demand::Workers, storage))?
             }),
-            BenchRow::Sale(Demand::ManyItems, storage) => Some(Self {
+            BenchRow::Sale(Demand::ManyItems(Processes::Four), storage) => Some(Self {
                 per_process: 16,
+                ..Self::of(BenchRow::Sale(Demand::Workers, storage))?
+            }),
+            BenchRow::Sale(Demand::ManyItems(Processes::One), storage) => Some(Self {
+                processes: 1,
+                per_process: 64,
+                // In a smaller pool, callers would wait for a connection, which flatters tenure.
+                pool_size: Some(64),
                 ..Self::of(BenchRow::Sale(Demand::Workers, storage))?
             }),
             BenchRow::SlowServer => Some(Self {
                 processes: 60,
                 per_process: 1,
+                pool_size: None,
                 wait_ms: 500,
                 retry_ms: 400,
                 warm_up: Duration::from_secs(1),

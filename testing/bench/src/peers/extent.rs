@@ -34,7 +34,7 @@ impl Extent {
             BenchRow::HotKeyFar | BenchRow::HotKey => (3, 1_000),
             BenchRow::Sale(Demand::Workers, _) => (5, 1_000),
             BenchRow::Sale(Demand::Singles, _) => (3, 500),
-            BenchRow::Sale(Demand::ManyItems, _) => (5, 1_000),
+            BenchRow::Sale(Demand::ManyItems(_), _) => (5, 1_000),
             // A p99 needs hundreds of calls.
             BenchRow::Sale(Demand::Buyers(_), _) => (3, 3_000),
             // Each round first takes seconds to build up the overload.

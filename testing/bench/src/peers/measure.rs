@@ -115,7 +115,7 @@ impl Entrant {
         }
         let port = stage.network.as_ref().ok_or("no proxy")?.port();
         let ttl = if callers.replicas() > 0 { FAILOVER_TTL } else { TTL };
-        let mut programs = side.start_many(callers.processes, port, callers.replicas(), ttl)?;
+        let mut programs = side.start_many(callers, port, ttl)?;
         sale::warm_up(callers, &mut programs, stage.only()?, warm_up_time(side, extent))?;
         let entrant = Self { name, side, callers: Some(callers), programs };
         entrant.settle();
@@ -153,7 +153,7 @@ impl Entrant {
             BenchRow::Sale(Demand::Buyers(rate), _) => {
                 buyers::measure(rate, round, callers?, &mut self.programs, stage, extent.time)
             }
-            BenchRow::Sale(Demand::ManyItems, _) => {
+            BenchRow::Sale(Demand::ManyItems(_), _) => {
                 sale::measure_many_items(callers?, &mut self.programs, stage, extent.time)
             }
             BenchRow::Sale(..) => sale::measure(callers?, &mut self.programs, stage, extent.time),

@@ -60,7 +60,14 @@ pub(super) enum Demand {
     /// Buyers who arrive at random times, and call once.
     Buyers(Rate),
     /// Workers that each sell their own part of many items, and so always find a lock free.
-    ManyItems,
+    ManyItems(Processes),
+}
+
+/// Among how many processes the workers of many items are divided.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Processes {
+    Four,
+    One,
 }
 
 /// How fast buyers arrive, compared with what tenure sells in [`SALE_FAST`] without batches.
@@ -109,10 +116,13 @@ pub(super) const CROWD_SLOW_DISK: BenchRow = BenchRow::Sale(Demand::Crowd, Stora
 pub(super) const CROWD_REPLICAS: BenchRow = BenchRow::Sale(Demand::Crowd, Storage::Replicas);
 pub(super) const BUYERS_240: BenchRow =
     BenchRow::Sale(Demand::Buyers(Rate::FourFifths), Storage::FastDisk);
-pub(super) const MANY_ITEMS: BenchRow = BenchRow::Sale(Demand::ManyItems, Storage::FastDisk);
+pub(super) const MANY_ITEMS: BenchRow =
+    BenchRow::Sale(Demand::ManyItems(Processes::Four), Storage::FastDisk);
+pub(super) const MANY_ITEMS_ONE_PROCESS: BenchRow =
+    BenchRow::Sale(Demand::ManyItems(Processes::One), Storage::FastDisk);
 
 impl BenchRow {
-    pub(super) const ALL: [Self; 28] = [
+    pub(super) const ALL: [Self; 29] = [
         SALE_FAST,
         SALE_SLOW_DISK,
         SALE_REPLICAS,
@@ -124,6 +134,7 @@ impl BenchRow {
         BUYERS_240,
         Self::Sale(Demand::Buyers(Rate::OneAndAHalf), Storage::FastDisk),
         MANY_ITEMS,
+        MANY_ITEMS_ONE_PROCESS,
         Self::HotKeyFar,
         Self::CycleFar,
         Self::PairsFar,
@@ -162,7 +173,8 @@ impl BenchRow {
             Self::Sale(Demand::Buyers(Rate::Half), _) => "buyers-150",
             Self::Sale(Demand::Buyers(Rate::FourFifths), _) => "buyers-240",
             Self::Sale(Demand::Buyers(Rate::OneAndAHalf), _) => "buyers-450",
-            Self::Sale(Demand::ManyItems, _) => "many-items",
+            Self::Sale(Demand::ManyItems(Processes::Four), _) => "many-items",
+            Self::Sale(Demand::ManyItems(Processes::One), _) => "many-items-one-process",
             Self::HotKeyFar => "hot-key-far",
             Self::CycleFar => "cycle-far",
             Self::PairsFar => "pairs-far",
@@ -194,6 +206,7 @@ impl BenchRow {
             Self::HotKeyFar | Self::HotKey => &HOT_KEY,
             Self::Burst => &BURST,
             Self::Sale(Demand::Buyers(_), _) => &BUYERS,
+            Self::Sale(Demand::ManyItems(_), _) => &SALE_OF_MANY_ITEMS,
             Self::Sale(..) => &SALE,
             Self::SlowServer => &[HOLDS, SERVER_PER_ROUND, UNKNOWN],
             Self::Leases => &[SERVER_LOAD, COMMANDS, LOST],
@@ -238,7 +251,7 @@ impl BenchRow {
 
     /// The packages run the library's engine, so most sales need only Rust and Go.
     fn is_for_engines_only(self) -> bool {
-        matches!(self, Self::Sale(demand, _) if demand != Demand::Workers)
+        matches!(self, Self::Sale(Demand::Crowd | Demand::Singles | Demand::Buyers(_), _))
     }
 
     pub(super) fn has_buyers(self) -> bool {
@@ -342,6 +355,13 @@ pub(super) const SERVER_PER_SALE: Measure = only_in_table(
     Bilingual("server CPU per sale, ms", "每笔成交的服务器 CPU，ms"),
 );
 
+/// That of the clients' processes and the server. The proxy stands for the network, and is left out.
+pub(super) const ALL_CPU_PER_SALE: Measure = only_in_table(
+    "all_cpu_ms",
+    Better::Low,
+    Bilingual("all CPU per sale, ms", "每笔成交的全部 CPU，ms"),
+);
+
 const FSYNCS: Measure =
     only_in_table("fsyncs", Better::Low, Bilingual("fsyncs per sale", "每笔成交的 fsync 数"));
 
@@ -356,6 +376,9 @@ pub(super) const CALL_P99: Measure =
 
 const SALE: [Measure; 7] =
     [SALES, LONGEST_WAIT, TIMEOUTS, UNKNOWN, FSYNCS, REQUESTS, SERVER_PER_SALE];
+
+const SALE_OF_MANY_ITEMS: [Measure; 8] =
+    [SALES, LONGEST_WAIT, TIMEOUTS, UNKNOWN, FSYNCS, REQUESTS, SERVER_PER_SALE, ALL_CPU_PER_SALE];
 
 const BUYERS: [Measure; 7] =
     [CALL_P50, CALL_P99, SALES, TIMEOUTS, UNKNOWN, REQUESTS, SERVER_PER_SALE];

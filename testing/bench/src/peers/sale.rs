@@ -38,7 +38,9 @@ pub(super) fn measure(
 ) -> Result<Vec<f64>, Trouble> {
     let key = new_item(stage.only()?);
     callers.start(programs, &key, time)?;
-    finish_round(callers, programs, stage, time, &[key])
+    let costs = Costs::during(stage, &[], callers.warm_up, time)?;
+    let outcomes = finish_round(programs, stage.only()?, &[key])?;
+    Ok(figures(&outcomes, &costs, time))
 }
 
 /// The same with many items, of which each program sells its own part.
@@ -54,26 +56,32 @@ pub(super) fn measure_many_items(
     for (program, part) in programs.chunks_mut(1).zip(parts) {
         callers.start(program, &part.join(","), time)?;
     }
-    finish_round(callers, programs, stage, time, &keys)
+    let costs = Costs::during(stage, programs, callers.warm_up, time)?;
+    let outcomes = finish_round(programs, stage.only()?, &keys)?;
+    let mut figures = figures(&outcomes, &costs, time);
+    figures.push(millis(costs.cpu + costs.client_cpu) / f64::from(outcomes.held));
+    Ok(figures)
 }
 
-/// Waits for callers that have just started, checks the stock, and returns the figures.
+/// Waits for the last call, and checks the stock.
 fn finish_round(
-    callers: Callers,
     programs: &[Program],
-    stage: &Stage,
-    time: Duration,
+    server: &Server,
     keys: &[String],
-) -> Result<Vec<f64>, Trouble> {
-    let costs = Costs::during(stage, callers.warm_up, time)?;
+) -> Result<Outcomes, Trouble> {
     let outcomes = Outcomes::of(programs)?;
-    check_stock(stage.only()?, keys, outcomes.all)?;
+    check_stock(server, keys, outcomes.all)?;
     if outcomes.held == 0 {
         return Err(format!("nothing was sold: {outcomes:?}").into());
     }
+    Ok(outcomes)
+}
+
+/// The figures that the rows of one item and those of many have in common.
+fn figures(outcomes: &Outcomes, costs: &Costs, time: Duration) -> Vec<f64> {
     let sales = f64::from(outcomes.held);
     let timeouts = f64::from(outcomes.timeouts);
-    Ok(vec![
+    vec![
         sales / time.as_secs_f64(),
         f64::from(outcomes.longest_us) / 1e3,
         timeouts / (sales + timeouts) * 100.0,
@@ -81,7 +89,7 @@ fn finish_round(
         f64::from(costs.fsyncs) / sales,
         f64::from(costs.requests) / sales,
         millis(costs.cpu) / sales,
-    ])
+    ]
 }
 
 /// Measures a round at a slow server, which has its usual speed before and after the round.
@@ -101,25 +109,28 @@ pub(super) fn measure_slowed(
     Ok(vec![f64::from(held) / time.as_secs_f64(), used.as_secs_f64(), f64::from(unknown)])
 }
 
-/// The work of the primary.
+/// The work of the primary, and of some clients.
 pub(super) struct Costs {
     fsyncs: u32,
     pub(super) requests: u32,
     pub(super) cpu: Duration,
+    client_cpu: Duration,
 }
 
 impl Costs {
     /// Sleeps through the warm-up and the time, and returns the costs of the latter. Sales are
-    /// cheaper while the callers arrive and leave.
+    /// cheaper while the callers arrive and leave. Name `clients` only if their CPU is needed,
+    /// since reading that of many would lengthen the time.
     pub(super) fn during(
         stage: &Stage,
+        clients: &[Program],
         warm_up: Duration,
         time: Duration,
     ) -> Result<Self, Trouble> {
         thread::sleep(warm_up);
-        let before = Self::so_far(stage)?;
+        let before = Self::so_far(stage, clients)?;
         thread::sleep(time);
-        let after = Self::so_far(stage)?;
+        let after = Self::so_far(stage, clients)?;
         if after.fsyncs == before.fsyncs {
             return Err(
                 "no fsync was counted: nothing was written, or not to the simulated disk".into()
@@ -129,14 +140,17 @@ impl Costs {
             fsyncs: after.fsyncs - before.fsyncs,
             requests: after.requests - before.requests,
             cpu: after.cpu - before.cpu,
+            client_cpu: after.client_cpu - before.client_cpu,
         })
     }
 
-    fn so_far(stage: &Stage) -> Result<Self, Trouble> {
+    fn so_far(stage: &Stage, clients: &[Program]) -> Result<Self, Trouble> {
+        let client_times = clients.iter().map(|client| scheduled_time(client.pid()));
         Ok(Self {
             fsyncs: stage.fsyncs()?.try_into()?,
             requests: stage.network.as_ref().ok_or("no proxy")?.requests().try_into()?,
             cpu: scheduled_time(stage.only()?.pid())?,
+            client_cpu: client_times.sum::<Result<_, _>>()?,
         })
     }
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use tenure_system::{OURS, OwnClient, Peer, PeerKind, Program, new_key, python_of_peers};
 
 use super::before::Before;
+use super::callers::Callers;
 use super::row::{BenchRow, Demand};
 use crate::Trouble;
 
@@ -115,18 +116,15 @@ impl Side {
         ready(Program::start(self.library(), self.command()?, ports, ttl)?)
     }
 
-    /// The same for many programs. Ours wait for this many replicas.
+    /// The same for all programs of these callers.
     pub(super) fn start_many(
         self,
-        count: usize,
+        callers: Callers,
         port: u16,
-        replicas: u8,
         ttl: Duration,
     ) -> Result<Vec<Program>, Trouble> {
-        let mut address = format!("127.0.0.1:{port}");
-        if replicas > 0 && is_ours(self.name()) {
-            address = format!("redis://{address}?replicas={replicas}");
-        }
+        let count = callers.processes;
+        let address = self.address(callers, port);
         let start = |_| Program::start_at(self.library(), self.command()?, &address, ttl);
         let mut programs = Vec::new();
         while programs.len() < count {
@@ -136,6 +134,21 @@ impl Side {
             }
         }
         Ok(programs)
+    }
+
+    /// The server with the settings for these callers. Of the plain locks, only those in Go need a
+    /// size for their pools: redis-py's grows with its callers, and the others have none.
+    fn address(self, callers: Callers, port: u16) -> String {
+        let server = format!("127.0.0.1:{port}");
+        let replicas = callers.replicas();
+        if replicas > 0 && is_ours(self.name()) {
+            return format!("redis://{server}?replicas={replicas}");
+        }
+        let is_go_redis = matches!(self.library(), GO_REDIS | GO_REDIS_TUNED);
+        match callers.pool_size {
+            Some(size) if is_go_redis => format!("{server}?pool_size={size}"),
+            _ => server,
+        }
     }
 }
 
@@ -169,7 +182,8 @@ pub(super) fn is_ours(side: &str) -> bool {
 
 /// The name under which a side also sells in batches, if it does so in this row.
 pub(super) fn batched(side: &str, row: BenchRow) -> Option<&'static str> {
-    if !matches!(row, BenchRow::Sale(demand, _) if demand != Demand::ManyItems) {
+    let BenchRow::Sale(demand, _) = row else { return None };
+    if matches!(demand, Demand::ManyItems(_)) {
         return None;
     }
     with_batches(side)
@@ -235,3 +249,41 @@ pub(super) const CONTROL: &str = "control";
 /// The lock that many projects write themselves, `SET NX PX` and a compare-and-delete script, with
 /// the client that is the fastest here. Most ratios are to it.
 pub(super) const BASELINE: &str = "redis-rs";
+
+#[cfg(test)]
+mod tests {
+    use tenure_system::named;
+
+    use super::*;
+    use crate::peers::row::{MANY_ITEMS, MANY_ITEMS_ONE_PROCESS, SALE_REPLICAS};
+
+    fn peer(name: &str) -> Peer {
+        named(&[name.to_owned()]).unwrap()[0]
+    }
+
+    #[test]
+    fn many_items_have_four_languages_and_the_earlier_builds_but_no_batches() {
+        let mut sides = vec![Side::Tenure, Side::Tuned(peer(GO_REDIS))];
+        sides.extend([OwnClient::Asyncio, OwnClient::Go, OwnClient::Node].map(Side::Package));
+        sides.extend(PLAIN_LOCKS.map(|(_, plain)| Side::Peer(peer(plain))));
+        sides.extend(Before::ALL.map(Side::Before));
+        for row in [MANY_ITEMS, MANY_ITEMS_ONE_PROCESS] {
+            for side in &sides {
+                assert!(side.takes_part_in(row), "{} in {}", side.name(), row.name());
+                assert_eq!(batched(side.name(), row), None);
+            }
+        }
+    }
+
+    #[test]
+    fn an_address_has_the_pool_only_for_go_redis_and_the_replicas_only_for_tenure() {
+        let address = |side: Side, row| side.address(Callers::of(row).unwrap(), 1);
+        for plain in [Side::Peer(peer(GO_REDIS)), Side::Tuned(peer(GO_REDIS))] {
+            assert_eq!(address(plain, MANY_ITEMS_ONE_PROCESS), "127.0.0.1:1?pool_size=64");
+            assert_eq!(address(plain, SALE_REPLICAS), "127.0.0.1:1");
+        }
+        let ours = Side::Package(OwnClient::Go);
+        assert_eq!(address(ours, MANY_ITEMS_ONE_PROCESS), "127.0.0.1:1");
+        assert_eq!(address(ours, SALE_REPLICAS), "redis://127.0.0.1:1?replicas=2");
+    }
+}

@@ -2,7 +2,7 @@
 
 use super::language::{Bilingual, Language};
 use super::record::{Difference, RowRecord};
-use super::row::{BenchRow, FAILED_CALLS, Measure};
+use super::row::{ALL_CPU_PER_SALE, BenchRow, FAILED_CALLS, Measure};
 use super::side::{BASELINE, CONTROL, TENURE, is_ours, reference};
 use crate::figures::median;
 
@@ -12,19 +12,25 @@ pub(super) fn table(row: BenchRow, record: &RowRecord, language: Language) -> St
     let Some((first, others)) = measures.split_first() else { return String::new() };
     let others = || others.iter().filter(|measure| row.has_column(measure));
     let has_ratio = record.ratio(first, TENURE).is_some();
+    let has_cpu_ratio = measures.last() == Some(&ALL_CPU_PER_SALE);
     let title = |measure: &Measure| language.of(measure.title).to_owned();
     let mut heads = vec![language.of(Bilingual("library", "库")).to_owned(), title(first)];
     heads.push(language.of(Bilingual("range", "各轮范围")).to_owned());
     heads.extend(has_ratio.then(|| ratio_title(row, language)));
     heads.extend(others().map(title));
+    heads.extend(has_cpu_ratio.then(|| language.of(CPU_RATIO).to_owned()));
     let mut lines = vec![line(&heads), format!("|---|{}", "---:|".repeat(heads.len() - 1))];
     for side in record.ranking(first) {
         let name = if is_ours(side) { format!("**{side}**") } else { side.to_owned() };
         let median = |measure| shown(record.median(measure, side));
         let mut cells = vec![name, median(first), range(record.series(first, side))];
-        let ratio = ratio(record, first, side, reference(row, side), language);
-        cells.extend(has_ratio.then(|| ratio.unwrap_or_else(|| "–".to_owned())));
+        let ratio = |measure| {
+            let ratio = ratio(record, measure, side, reference(row, side), language);
+            ratio.unwrap_or_else(|| "–".to_owned())
+        };
+        cells.extend(has_ratio.then(|| ratio(first)));
         cells.extend(others().map(median));
+        cells.extend(has_cpu_ratio.then(|| ratio(&ALL_CPU_PER_SALE)));
         lines.push(line(&cells));
     }
     for side in record.failures.keys() {
@@ -69,6 +75,8 @@ fn ratio_title(row: BenchRow, language: Language) -> String {
     }
     format!("{}{BASELINE}", language.of(Bilingual("ratio to ", "相对 ")))
 }
+
+const CPU_RATIO: Bilingual = Bilingual("ratio of all CPU", "全部 CPU 之比");
 
 fn line(cells: &[String]) -> String {
     format!("| {} |", cells.join(" | "))
@@ -151,7 +159,7 @@ pub(super) fn shown(figure: f64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::peers::row::{SALE_FAST, SALES};
+    use crate::peers::row::{MANY_ITEMS, SALE_FAST, SALES};
     use crate::peers::side::{GO_REDIS, TENURE_GO, TENURE_PYTHON};
 
     #[test]
@@ -170,6 +178,19 @@ mod tests {
         assert!(table.contains("| **tenure-go-batched** | 500 | 500–500 | 5.00 |"), "{table}");
         assert!(table.contains("| go-redis-tuned-batched | 600 | 600–600 | 6.00 |"), "{table}");
         assert!(table.ends_with("of tenure-go (unknown outcomes): 1."), "{table}");
+    }
+
+    #[test]
+    fn many_items_also_compare_all_cpu_within_a_language() {
+        let mut figures = RowRecord::default();
+        for (side, cpu) in [(TENURE, 0.3), (BASELINE, 0.2), (TENURE_GO, 0.4), (GO_REDIS, 0.8)] {
+            figures.add(MANY_ITEMS, side, &[100.0, 1.0, 0.0, 0.0, 1.0, 1.0, 0.1, cpu]);
+        }
+        let table = table(MANY_ITEMS, &figures, Language::English);
+        let line_of = |start| table.lines().find(|line| line.starts_with(start)).unwrap();
+        assert!(line_of("| library").ends_with("per sale, ms | ratio of all CPU |"), "{table}");
+        assert!(line_of("| **tenure**").ends_with("| 0.10 | 0.30 | 1.50 |"), "{table}");
+        assert!(line_of("| **tenure-go**").ends_with("| 0.10 | 0.40 | 0.50 |"), "{table}");
     }
 
     #[test]

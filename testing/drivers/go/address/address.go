@@ -27,7 +27,7 @@ func Split(address string) []string {
 }
 
 // Options accepts HOST:PORT, and addresses with redis://, rediss://, redis-cluster:// and
-// redis-sentinel://. It knows a login, and the settings master_name and ca.
+// redis-sentinel://. It knows a login, and the settings master_name, pool_size and ca.
 func Options(address string) redis.UniversalOptions {
 	scheme, rest, hasScheme := strings.Cut(address, "://")
 	if !hasScheme {
@@ -41,6 +41,7 @@ func Options(address string) redis.UniversalOptions {
 	options := redis.UniversalOptions{
 		MasterName:    settings.Get("master_name"),
 		IsClusterMode: scheme == "redis-cluster",
+		PoolSize:      number(settings, "pool_size"),
 	}
 	if login, after, hasLogin := strings.Cut(hosts, "@"); hasLogin {
 		options.Username, options.Password, _ = strings.Cut(login, ":")
@@ -65,9 +66,14 @@ func Replicas(address string) int {
 	if err != nil {
 		log.Fatal(err)
 	}
-	replicas, err := strconv.Atoi(cmp.Or(settings.Get("replicas"), "0"))
+	return number(settings, "replicas")
+}
+
+// The setting with this name, or zero.
+func number(settings url.Values, name string) int {
+	value, err := strconv.Atoi(cmp.Or(settings.Get(name), "0"))
 	if err != nil {
 		log.Fatal(err)
 	}
-	return replicas
+	return value
 }
