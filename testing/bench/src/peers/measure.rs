@@ -117,6 +117,10 @@ impl Entrant {
         let ttl = if callers.replicas() > 0 { FAILOVER_TTL } else { TTL };
         let mut programs = side.start_many(callers, port, ttl)?;
         sale::warm_up(callers, &mut programs, stage.only()?, warm_up_time(side, extent))?;
+        if callers.pool_size.is_some() {
+            // Opening a large pool can outlast a round's warm-up, so a whole round is dropped.
+            sale::measure_many_items(callers, &mut programs, stage, extent.time)?;
+        }
         let entrant = Self { name, side, callers: Some(callers), programs };
         entrant.settle();
         Ok(entrant)
