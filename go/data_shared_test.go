@@ -5,6 +5,7 @@ package tenure
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -24,16 +25,10 @@ func (s seller) neighbour() seller {
 	return s
 }
 
-// occupyPipelines starts so many reads and commits that the next calls of each kind wait for sharedLatency, and then
-// leave in one pipeline.
-func (s seller) occupyPipelines() {
-	s.user.primary.SharesDataFrom = 0
-	var calls []func() error
-	for range transport.MaxPipelines {
-		data := s.neighbour().guard.Data()
-		touch := func(p redis.Pipeliner) { p.Expire(s.Context(), s.stock, time.Hour) }
-		calls = append(calls, s.read, func() error { return data.Commit(s.Context(), touch) })
-	}
+// occupyPool starts so many reads that the next calls wait for sharedLatency. The reads among those then leave in one
+// pipeline, and the commits in another.
+func (s seller) occupyPool() {
+	calls := slices.Repeat([]func() error{s.read}, transport.MaxDataConnections)
 	s.setLatency(sharedLatency)
 	// The first round opens the connections.
 	for _, result := range begin(calls...) {
@@ -66,7 +61,7 @@ func (s seller) expect(key, wanted string) func() error {
 	}
 }
 
-func TestSimultaneousCallsShareConnectionsAndGetTheirOwnReplies(t *testing.T) {
+func TestSimultaneousCallsSharePipelinesAndGetTheirOwnReplies(t *testing.T) {
 	everywhere(t, func(w *world) {
 		s := w.seller()
 		var calls []func() error
@@ -75,14 +70,34 @@ func TestSimultaneousCallsShareConnectionsAndGetTheirOwnReplies(t *testing.T) {
 			w.ok(w.admin.Set(w.Context(), key, i, time.Minute).Err())
 			calls = append(calls, s.expect(key, fmt.Sprint(i)))
 		}
-		before := len(s.relays())
-		s.setLatency(sharedLatency)
+		s.occupyPool()
+		began := time.Now()
+		before := s.count(wire.GuardedScript)
 		for _, result := range begin(calls...) {
 			w.ok(<-result)
 		}
-		opened := len(s.relays()) - before
-		w.check(opened == transport.SharesDataFrom+transport.MaxPipelines, "the reads have opened %d connections", opened)
-		w.check(s.count(wire.GuardedScript) == len(calls), "a read was resent")
+		w.check(time.Since(began) == 2*sharedLatency, "the reads took %v", time.Since(began))
+		w.check(s.count(wire.GuardedScript) == before+len(calls), "a read was resent")
+	})
+}
+
+func TestCallsThatHaveSharedWaitForNoLoginWhenTheServerSlowsDown(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		s := w.seller()
+		const callers = 24
+		s.setLatency(time.Millisecond)
+		for range 3 {
+			together(callers, func(int) { w.ok(s.read()) })
+		}
+		s.setLatency(300 * time.Millisecond)
+		together(callers, func(caller int) {
+			time.Sleep(time.Duration(caller) * time.Millisecond)
+			began := time.Now()
+			w.ok(s.read())
+			if took := time.Since(began); took != 300*time.Millisecond {
+				w.Errorf("a read took %v", took)
+			}
+		})
 	})
 }
 
@@ -91,7 +106,7 @@ func TestTheFailureOfASharedCallFailsNoOther(t *testing.T) {
 		s := w.seller()
 		lost, wrongType, badValue, second := s.neighbour(), s.neighbour(), s.neighbour(), s.neighbour()
 		w.expire(lost.guard.lock.key)
-		s.occupyPipelines()
+		s.occupyPool()
 		results := begin(
 			s.expect(s.stock+":none", ""),
 			func() error { return s.guard.Data().Read(w.Context(), "LLEN", s.stock).Err() },
@@ -120,7 +135,7 @@ func TestARefusalAtTheHeadOfAPipelineSaysNothingAboutTheOtherCommits(t *testing.
 		onOneServer(t, func(w *world) {
 			s := w.seller()
 			other := s.neighbour()
-			s.occupyPipelines()
+			s.occupyPool()
 			var wasRefused atomic.Bool
 			w.pretend(func(_ string, c command) any {
 				if c.calls(wire.GuardedScript) && !wasRefused.Swap(true) {
@@ -148,7 +163,7 @@ func TestSharedCommitsAreResentAndAppliedOnce(t *testing.T) {
 		everywhere(t, func(w *world) {
 			s := w.seller()
 			calls := []func() error{s.deduct, s.neighbour().deduct, s.neighbour().deduct}
-			s.occupyPipelines()
+			s.occupyPool()
 			var calledTimes atomic.Int64
 			s.set(each(wire.GuardedScript, func(command) verdict {
 				if calledTimes.Add(1) == 2 {
@@ -168,7 +183,7 @@ func TestAMissingReplyGivesNoSharedReadAnotherValue(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		s := w.seller()
 		w.ok(w.admin.Set(w.Context(), s.stock+":other", "other", time.Minute).Err())
-		s.occupyPipelines()
+		s.occupyPool()
 		s.set(first(wire.GuardedScript, silence))
 		for _, result := range begin(s.expect(s.stock, "10"), s.expect(s.stock+":other", "other")) {
 			w.ok(<-result)
@@ -182,7 +197,7 @@ func TestALargeReadFailsNoNeighbourAndPausesTheSharingOfReads(t *testing.T) {
 		large := strings.Repeat("x", 1<<20)
 		w.ok(w.admin.Set(w.Context(), s.stock+":large", large, time.Minute).Err())
 		defer w.expire(s.stock + ":large")
-		s.occupyPipelines()
+		s.occupyPool()
 		before := s.count(wire.GuardedScript)
 		for _, result := range begin(s.read, s.expect(s.stock+":large", large), s.deduct) {
 			w.ok(<-result)
@@ -197,7 +212,7 @@ func TestASharedCommitIsReportedAsNotSentOnlyIfItNeverIs(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		s := w.seller()
 		early, late := s.neighbour(), s.neighbour()
-		s.occupyPipelines()
+		s.occupyPool()
 		began := time.Now()
 		results := begin(
 			func() error { return s.deductIn(w.deadline(sharedLatency/2), early.guard.Data()) },
@@ -218,7 +233,7 @@ func TestASharedCommitIsReportedAsNotSentOnlyIfItNeverIs(t *testing.T) {
 func TestASharedCommitWritesTheValueThatItsCallerGave(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		s := w.seller()
-		s.occupyPipelines()
+		s.occupyPool()
 		buffer := []byte("7")
 		result := inBackground(func() error { return s.store(buffer) })
 		// A caller that has left may do this while the pipeline writes.
@@ -231,16 +246,12 @@ func TestASharedCommitWritesTheValueThatItsCallerGave(t *testing.T) {
 func TestCloseEndsTheCallsThatWaitForAPipeline(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		s := w.seller()
-		s.user.primary.SharesDataFrom = 0
 		s.set(each(wire.GuardedScript, silence))
 		began := time.Now()
-		var results []<-chan error
-		for range 2 * transport.MaxPipelines {
-			results = append(results, inBackground(s.read))
-		}
+		results := begin(append(slices.Repeat([]func() error{s.read}, 2*transport.MaxDataConnections), s.deduct)...)
 		w.ok(s.user.Close())
 		for _, result := range results {
-			w.check(<-result != nil, "a read has succeeded")
+			w.check(<-result != nil, "a call has succeeded")
 		}
 		w.check(time.Since(began) == 0, "the reads have waited for %v", time.Since(began))
 	})
@@ -270,19 +281,12 @@ func TestSomeClientsNeverShareAPipelineForData(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			onOneServer(t, func(w *world) {
 				s := w.sellerAs(newUser(w))
-				s.user.primary.SharesDataFrom = 0
-				w.ok(s.read())
-				w.ok(s.read())
-				before := len(s.relays())
-				s.setLatency(sharedLatency)
-				var results []<-chan error
-				for range 20 {
-					results = append(results, inBackground(s.read))
-				}
-				for _, result := range results {
+				s.occupyPool()
+				began := time.Now()
+				for _, result := range begin(slices.Repeat([]func() error{s.read}, 3*transport.MaxDataConnections)...) {
 					w.ok(<-result)
 				}
-				w.check(len(s.relays()) == before+19, "20 reads have opened %d connections", len(s.relays())-before)
+				w.check(time.Since(began) >= 4*sharedLatency, "the reads took only %v", time.Since(began))
 			})
 		})
 	}

@@ -21,6 +21,8 @@ type dataPool struct {
 	ctx   context.Context
 	close context.CancelFunc
 	inUse chan struct{}
+	// calls counts the guarded calls that are under way.
+	calls atomic.Int64
 	// idle has the unused connections, with the most recently used last. It needs node.mu.
 	idle           []*dataConnection
 	reads, commits sharedLane
@@ -48,12 +50,17 @@ func (n *node) currentDataPool() *dataPool {
 // sendData sends one copy of a guarded call over a pooled connection. Its errors are those of [SendGuarded].
 func (n *node) sendData(ctx context.Context, attempt dataAttempt) (any, error) {
 	pool := n.currentDataPool()
+	pool.calls.Add(1)
+	defer pool.calls.Add(-1)
 	if lane := n.sharedLaneFor(pool, attempt); lane != nil {
 		if value, err := n.sendShared(ctx, lane, attempt.call); err != errCannotShare {
 			return value, err
 		}
 	}
-	conn, err := n.awaitForData(ctx, pool, attempt.needsNewConnection)
+	if err := pool.takeSlot(ctx); err != nil {
+		return nil, &Failure{Outcome: NotSent, Cause: err}
+	}
+	conn, err := n.takeForData(ctx, pool, attempt.needsNewConnection)
 	if err != nil {
 		return nil, &Failure{Outcome: NotSent, Cause: err}
 	}
@@ -70,20 +77,16 @@ func (n *node) sendData(ctx context.Context, attempt dataAttempt) (any, error) {
 	return value, err
 }
 
-// awaitForData waits for a slot in pool.inUse, and returns a connection for giveBackData.
-func (n *node) awaitForData(ctx context.Context, pool *dataPool, needsNew bool) (*dataConnection, error) {
+// takeSlot waits for a slot in p.inUse.
+func (p *dataPool) takeSlot(ctx context.Context) error {
 	select {
-	case pool.inUse <- struct{}{}:
-	case <-pool.ctx.Done():
-		return nil, connect.ErrReconnected
+	case p.inUse <- struct{}{}:
+		return nil
+	case <-p.ctx.Done():
+		return connect.ErrReconnected
 	case <-ctx.Done():
-		return nil, ctx.Err()
+		return ctx.Err()
 	}
-	conn, err := n.takeForData(ctx, pool, needsNew)
-	if err != nil && connect.IsClientLimit(err) {
-		n.closeSpare()
-	}
-	return conn, err
 }
 
 // giveBackData returns a healthy connection to the pool, and closes any other. It also frees the caller's slot in
@@ -135,6 +138,9 @@ func (n *node) takeForData(ctx context.Context, pool *dataPool, needsNew bool) (
 	}
 	if err != nil {
 		n.giveBackData(pool, conn)
+		if connect.IsClientLimit(err) {
+			n.closeSpare()
+		}
 		return nil, err
 	}
 	return conn, nil

@@ -21,10 +21,9 @@ import (
 // sharedLane queues the reads or the commits of a pool. They stay apart, so that a large reply leaves no commit in
 // doubt. Its fields need node.mu, except pool.
 type sharedLane struct {
-	pool      *dataPool
-	queue     []*sharedCall
-	pipelines int
-	// isStarting says that a goroutine is about to take the queue.
+	pool  *dataPool
+	queue []*sharedCall
+	// isStarting says that a goroutine will take the queue, as soon as it has a slot in the pool.
 	isStarting bool
 	// pauseEnd is until when the lane takes no calls, after its server or its replies were unfit for sharing.
 	pauseEnd time.Time
@@ -60,7 +59,10 @@ func (n *node) sharedLaneFor(pool *dataPool, attempt dataAttempt) *sharedLane {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if time.Now().Before(lane.pauseEnd) {
+	// Share only once the pool has grown to a connection for each call. If the server then slows down, calls no longer
+	// arrive together, and would otherwise have to wait for logins.
+	connections := len(pool.idle) + len(pool.inUse)
+	if connections < min(int(pool.calls.Load()), cap(pool.inUse)) || time.Now().Before(lane.pauseEnd) {
 		return nil
 	}
 	return lane
@@ -89,10 +91,13 @@ func (n *node) sendShared(ctx context.Context, lane *sharedLane, guarded *wire.G
 	case <-ctx.Done():
 		cause = ctx.Err()
 	}
-	if call.claim() {
-		return nil, &Failure{Outcome: NotSent, Cause: cause}
+	if !call.claim() {
+		return nil, cause
 	}
-	return nil, cause
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	lane.queue = slices.DeleteFunc(lane.queue, func(other *sharedCall) bool { return other == call })
+	return nil, &Failure{Outcome: NotSent, Cause: cause}
 }
 
 // claim reports whether this is the first claim of the call.
@@ -112,34 +117,34 @@ func (c *sharedCall) explain(err error) error {
 	}
 }
 
-// dispatchShared starts a pipeline if the lane has waiting calls, and room for one more. It needs n.mu.
+// dispatchShared starts a pipeline if the lane has calls that no goroutine will take. It needs n.mu.
 func (n *node) dispatchShared(lane *sharedLane) {
-	if len(lane.queue) == 0 || lane.isStarting || lane.pipelines == MaxPipelines {
+	if len(lane.queue) == 0 || lane.isStarting {
 		return
 	}
-	lane.pipelines++
 	lane.isStarting = true
 	n.startSender(start{shared: lane})
 }
 
 // serveShared sends one pipeline of the lane.
 func (n *node) serveShared(lane *sharedLane) {
+	if lane.pool.takeSlot(context.Background()) != nil {
+		// The pool has ended, which the callers see for themselves.
+		return
+	}
 	// Yield once, so that other runnable callers can add their calls to this pipeline.
 	runtime.Gosched()
 	calls := n.takeShared(lane)
-	var err error
-	if len(calls) > 0 {
-		err = n.exchangeShared(lane.pool, calls)
+	if len(calls) == 0 {
+		<-lane.pool.inUse
+		return
 	}
-
-	n.mu.Lock()
+	err := n.exchangeShared(lane.pool, calls)
 	if err == errCannotShare || errors.Is(err, connect.ErrOverLimit) {
+		n.mu.Lock()
 		lane.pauseEnd = time.Now().Add(RefusedPause)
+		n.mu.Unlock()
 	}
-	lane.pipelines--
-	n.dispatchShared(lane)
-	n.mu.Unlock()
-
 	for _, call := range calls {
 		// Drop even the replies that have arrived. If one was missing, the others may belong to other calls.
 		if err != nil {
@@ -154,7 +159,6 @@ func (n *node) serveShared(lane *sharedLane) {
 func (n *node) takeShared(lane *sharedLane) []*sharedCall {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	lane.queue = slices.DeleteFunc(lane.queue, func(call *sharedCall) bool { return call.isClaimed.Load() })
 	calls := slices.Clone(lane.queue[:min(len(lane.queue), maxSharedCalls)])
 	lane.queue = slices.Delete(lane.queue, 0, len(calls))
 	lane.isStarting = false
@@ -162,12 +166,12 @@ func (n *node) takeShared(lane *sharedLane) []*sharedCall {
 	return calls
 }
 
-// exchangeShared makes one round trip for the calls whose callers still wait. It fails unless each gets a reply, which
-// may be a refusal.
+// exchangeShared makes one round trip for the calls whose callers still wait, and frees its slot in the pool. It fails
+// unless each call gets a reply, which may be a refusal.
 func (n *node) exchangeShared(pool *dataPool, calls []*sharedCall) error {
 	// The dialer and the credentials provider see the values of the first caller's context.
 	ctx := context.WithoutCancel(calls[0].ctx)
-	conn, err := n.awaitForData(ctx, pool, false)
+	conn, err := n.takeForData(ctx, pool, false)
 	if err != nil {
 		return err
 	}
@@ -221,6 +225,6 @@ const (
 	// maxSharedRequest is the size of the largest call that shares a pipeline.
 	maxSharedRequest = 4 << 10
 	// maxSharedReplies limits the bytes of a pipeline's replies, and so how long a large value delays other callers:
-	// two seconds at slowestUpload.
-	maxSharedReplies = maxSharedCalls * maxSharedRequest
+	// half a second at slowestUpload.
+	maxSharedReplies = 64 << 10
 )
