@@ -183,6 +183,10 @@ func (l leases) send(ctx context.Context, route dataRoute, call *wire.GuardedCal
 	for _, guard := range l {
 		limit = min(limit, max(guard.lock.options.TTL, minDataLimit))
 	}
+	if lease, isOfLease := ctx.(leaseContext); isOfLease {
+		// admit has just checked this lease. A child context would check it three more times, each with a system call.
+		ctx = lease.Context
+	}
 	deadline := time.Now().Add(limit)
 	limited, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
@@ -202,8 +206,11 @@ func (l leases) send(ctx context.Context, route dataRoute, call *wire.GuardedCal
 // sendGuarded repeats a call for a while if its slot migrates. A commit's receipt makes that safe.
 func sendGuarded(ctx context.Context, route dataRoute, call *wire.GuardedCall) (any, error) {
 	value, err := route.send(ctx, call)
+	if err == nil {
+		return value, nil
+	}
 	retryEnd := clock.Now().Add(maxLimit)
-	for err != nil && errors.As(err, new(wire.Migrating)) && clock.Until(retryEnd) > 0 {
+	for errors.As(err, new(wire.Migrating)) && clock.Until(retryEnd) > 0 {
 		select {
 		case <-time.After(migrationPause):
 		case <-ctx.Done():
