@@ -119,13 +119,14 @@ func TestDataArrivesWholeOrNotAtAll(t *testing.T) {
 		w.ok(s.store(large))
 		w.check(s.guard.Data().Read(w.Context(), "GET", s.stock).Val() == large, "the value has changed")
 
+		before := s.count(wire.GuardedScript)
 		tooLarge := strings.Repeat("x", wire.MaxDataSize)
 		for _, value := range []any{tooLarge, &tooLarge, []byte(tooLarge), marshaled(tooLarge)} {
 			err := s.store(value)
 			w.fails(err, ErrInvalid)
 			w.mentions(err, "32 MiB")
 		}
-		w.check(s.count(wire.GuardedScript) == 2, "an oversized commit was sent")
+		w.check(s.count(wire.GuardedScript) == before, "an oversized commit was sent")
 
 		w.pretend(answering("evalsha "+wire.GuardedScript.Hash, []any{"small", tooLarge}))
 		err := s.read()
@@ -209,6 +210,8 @@ func TestASlowTransferIsNotSilenceAndDelaysNoOtherCall(t *testing.T) {
 		client, err := Open(options)
 		w.ok(err)
 		defer client.Close()
+		// In a shared pipeline, the large read would be resent.
+		client.primary.SharesDataFrom = transport.MaxDataConnections
 		s := seller{shop: w.shop(), guard: w.hold(client.Lock(w.key, Options{TTL: ttl}))}
 		w.ok(s.store(make([]byte, 500_000)))
 
