@@ -14,13 +14,14 @@ pub(super) fn incomplete(sources: &[SourceFile]) -> Vec<Finding> {
         findings.extend(sources.iter().filter_map(|source| unlisted_unsafe(source, list)));
     }
     if let Some(benches) = find("testing/bench/src/main.rs") {
-        let lists = ["CONTRIBUTING.md", "xtask/src/main.rs"].into_iter().filter_map(find);
+        let lists = [BENCHMARKS, "xtask/src/main.rs"].into_iter().filter_map(find);
         findings.extend(lists.flat_map(|list| unlisted_benches(list, benches)));
     }
     findings
 }
 
 const ARCHITECTURE: &str = "ARCHITECTURE.md";
+const BENCHMARKS: &str = "docs/contributing/benchmarks.md";
 const DEPENDENCIES: &str = "docs/contributing/dependencies.md";
 
 /// Compares the first column of the table under "Dependencies" with the workspace's manifest.
@@ -122,7 +123,7 @@ mod tests {
             \"side\" => cycle::side(),\n";
         let files = [
             ("testing/bench/src/main.rs", main),
-            ("CONTRIBUTING.md", "cycle, waiters"),
+            (super::BENCHMARKS, "cycle, waiters"),
             ("xtask/src/main.rs", "cycle"),
         ];
         assert_eq!(check(&files), ["xtask/src/main.rs:1: the benchmark waiters is not named"]);

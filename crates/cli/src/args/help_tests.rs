@@ -91,7 +91,7 @@ fn every_example_is_a_valid_command_line() {
     }
 }
 
-/// Words for things that have another name for users. CONTRIBUTING.md has those names.
+/// Words for things that have another name for users. docs/contributing/style.md has those names.
 const REJECTED: [&str; 14] = [
     "calendar",
     "calendars",
