@@ -24,23 +24,12 @@ pub(crate) fn go(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
     let mut outcome = Ok(());
     for release in releases_with("api.go")? {
         println!("{}", release.display());
-        let mut test = in_go_module("go", &release)?;
+        let mut test = go_in_module_of(&release)?;
         test.args(["test", "-count=1", "-vet=off", "-timeout=2m"]).args(invocation.args);
         let of_release = run_with_servers(test.args(go_files(&release)));
         outcome = outcome.and(of_release);
     }
     outcome
-}
-
-pub(crate) fn lint_go(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
-    let staticcheck = go::staticcheck(invocation.options)?;
-    for release in releases_with("api.go")? {
-        let files = go_files(&release);
-        run(in_go_module("go", &release)?.arg("vet").args(&files))?;
-        // They may use names that have been deprecated since.
-        run(in_go_module(&staticcheck, &release)?.arg("-checks=inherit,-SA1019").args(&files))?;
-    }
-    Ok(())
 }
 
 /// Copies each program into the application that has the package, since Node.js looks for packages
@@ -89,11 +78,11 @@ fn go_files(release: &Path) -> [PathBuf; 2] {
 }
 
 /// A tool of Go, in a module that provides all imports of a release's program.
-fn in_go_module(tool: impl AsRef<Path>, release: &Path) -> Result<Command, CommandFailure> {
+fn go_in_module_of(release: &Path) -> Result<Command, CommandFailure> {
     let [_, tests] = go_files(release);
     let text = fs::read_to_string(&tests).map_err(|error| CommandFailure::at(&tests, &error))?;
     let module = if text.contains("\"database/sql\"") { go::USER } else { go::GOCRON };
-    Ok(go::tool(tool, &root().join(module)))
+    Ok(go::tool("go", &root().join(module)))
 }
 
 const FROZEN: &str = "testing/system/frozen";

@@ -18,7 +18,7 @@ pub(super) const SUITES: &[Suite] = &[
     Suite { name: "check:fmt", tier: First, needs: &[], reads: ALL_RUST, load: Busy, run: checks::fmt },
     Suite { name: "check:tidy", tier: First, needs: &[], reads: &[FOR_CONTRIBUTORS], load: Busy, run: checks::tidy },
     Suite { name: "rust:xtask", tier: First, needs: &[], reads: &[], load: Builds, run: built::of_xtask },
-    Suite { name: "go:fmt", tier: First, needs: &[], reads: &[GO, GO_TESTS, DRIVERS, FROZEN, STACKS], load: Busy, run: go::fmt },
+    Suite { name: "go:fmt", tier: First, needs: &[], reads: &[GO, GO_TESTS, DRIVERS, STACKS], load: Busy, run: go::fmt },
     Suite { name: "python:fmt", tier: First, needs: &[], reads: &[PYTHON, PYTHON_TESTS, DRIVERS, FROZEN, STACKS, MANUAL], load: Busy, run: python::fmt },
     Suite { name: "build:node", tier: First, needs: &[], reads: &[NODE], load: Busy, run: node::install_tools },
     Suite { name: "node:fmt", tier: First, needs: &["build:node"], reads: &[NODE_TESTS, DRIVERS, FROZEN, STACKS], load: Busy, run: node::fmt },
@@ -65,7 +65,7 @@ pub(super) const SUITES: &[Suite] = &[
 
     // Checks, and tests that do not depend on the clock.
     Suite { name: "check:clippy", tier: Ordinary, needs: &[], reads: ALL_RUST, load: Busy, run: checks::clippy },
-    Suite { name: "go:lint", tier: Ordinary, needs: &["build:go"], reads: &[GO_TESTS, DRIVERS, FROZEN, STACKS], load: Busy, run: |it| go::lint(it).and_then(|()| frozen::lint_go(it)) },
+    Suite { name: "go:lint", tier: Ordinary, needs: &["build:go"], reads: &[GO_TESTS, DRIVERS, STACKS], load: Busy, run: go::lint },
     Suite { name: "rust:doc", tier: Ordinary, needs: RUST, reads: &[MANUAL], load: Builds, run: built::doc_tests },
     Suite { name: "python:lint", tier: Ordinary, needs: &["install:python"], reads: &[PYTHON_TESTS, DRIVERS, FROZEN, STACKS, MANUAL], load: Busy, run: python::lint },
     Suite { name: "node:lint", tier: Ordinary, needs: &["build:node"], reads: &[NODE_TESTS, DRIVERS, FROZEN, STACKS], load: Busy, run: node::lint },

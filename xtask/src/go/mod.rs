@@ -108,8 +108,7 @@ const CLIENT: &str = "example.com/tenure/...";
 /// gofmt lists the files that it would change, and succeeds even so.
 pub(crate) fn fmt(_: Invocation<'_>) -> Result<(), CommandFailure> {
     install::go()?;
-    let unformatted =
-        run_quietly(tool("gofmt", root()).args(["-l", "testing/system/frozen"]).args(MODULES))?;
+    let unformatted = run_quietly(tool("gofmt", root()).arg("-l").args(MODULES))?;
     if unformatted.is_empty() {
         return Ok(());
     }

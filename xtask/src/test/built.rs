@@ -214,7 +214,7 @@ mod tests {
         let program = TestProgram::read(&of_test).unwrap();
         assert_eq!(program.source, Path::new("crates/cli/src/main.rs"));
         assert_eq!(program.package, root().join("crates/cli"));
-        for other in ["null", r#""/target/debug/tenure""#, r#""/target/debug/examples/stock""#] {
+        for other in ["null", r#""/target/debug/tenure""#, r#""/target/debug/examples/threads""#] {
             assert_eq!(TestProgram::read(&message(other)), None);
         }
     }
