@@ -1,8 +1,8 @@
 // Package tenure is a distributed lock for Redis and Valkey, with waiting in the order of arrival,
 // background renewal, fencing tokens, and a context that ends before the lease can.
 //
-// It runs the same Lua scripts as tenure's Rust library, its Python package and its command, so all
-// of them share one queue and one sequence of fencing tokens. The lock is an ordinary string at the
+// It runs the same Lua scripts as tenure's Rust library, its packages for Python and Node.js, and its command,
+// so all of them share one queue and one sequence of fencing tokens. The lock is an ordinary string at the
 // key, so it also excludes the holders of go-zero, redsync and other SET NX locks.
 //
 // Begin with [OpenURL] or [Open], [Client.Lock] and [Lock.Run]. [Lock.Reader] and [Lock.Permits] share

@@ -169,8 +169,9 @@ func (g *Guard) Extend(ctx context.Context, ttl time.Duration) error {
 	return g.lock.failure("extending", ErrUnavailable, failure)
 }
 
-// Release ends the lease, and hands the lock to the next waiter. It waits up to 2 s for the server,
-// even if the context has ended, so it is right for a defer. A second call returns the same result.
+// Release ends the lease, and hands the lock to the next waiter. It waits up to 2 s for a connection, and
+// 2 s more for the answer, even if the context has ended, so it is right for a defer.
+// A second call returns the same result.
 //
 // It returns [ErrLost] at once if the lease had ended before. After [ErrUnavailable], the client
 // repeats the release in the background.

@@ -211,7 +211,7 @@ impl Held {
         Ok(self.take_guard()?.detach().as_str().to_owned())
     }
 
-    /// Ends the hold, and returns the guard of its one lock.
+    /// Takes the guard of its one lock out of the hold. The lease goes on under that guard.
     pub(crate) fn take_guard(&self) -> Result<LockGuard, Failure> {
         self.ensure_not_inherited()?;
         let mut guard = locked(&self.guard);

@@ -1,5 +1,5 @@
 //! A distributed lock for Redis and Valkey. It has fencing tokens, tells the holder of a loss in
-//! time, and leaves nothing behind.
+//! time, and releases whatever a cancelled or unanswered attempt may have taken.
 //!
 //! ```no_run
 //! # async fn example() -> anyhow::Result<()> {

@@ -84,8 +84,8 @@ pub fn refuse(client: &impl AsRef<Client>, kind: NodeErrorKind) {
     set(client, Some(Fault::Refused(kind)));
 }
 
-/// Ends [`stall`] and [`refuse`]. Stalled requests are never answered, but the client repeats those
-/// that it still needs.
+/// Ends [`stall`] and [`refuse`]. A request that is already stalled still times out. The client
+/// then repeats a renewal, a release or a waiting call's attempt, but a single try fails.
 pub fn restore(client: &impl AsRef<Client>) {
     set(client, None);
 }

@@ -7,8 +7,8 @@ use rustix::process::{Signal, getpid, kill_current_process_group, kill_process};
 
 use super::found::is_ignored;
 
-/// All standard signals that end a process by default, except those for its own faults, and those
-/// that Rust or tenure ignores.
+/// The standard signals that end a process by default and can be caught, except those for its own
+/// faults, and those that Rust or tenure ignores.
 pub(crate) const ENDING: &[i32] = &[
     libc::SIGINT,
     libc::SIGTERM,

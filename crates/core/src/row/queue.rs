@@ -504,7 +504,7 @@ pub(super) fn tombstone(token: &str) -> Vec<u8> {
 }
 
 /// Returns the queue member that records a liveness check of the waiter with this entry. The check
-/// is unanswered as long as the waiter's score equals `score`.
+/// counts only while the waiter's score equals `score`, and the waiter's answer removes it.
 pub(super) fn question_mark(entry: &[u8], score: u64) -> Vec<u8> {
     [b"!", entry, b" ", score.to_string().as_bytes()].concat()
 }

@@ -372,7 +372,7 @@ impl Address {
         matches!(self, Self::Server(server) if server.durable)
     }
 
-    /// Warnings for people if the address works but is not safe.
+    /// Warnings for people about settings that are accepted, but may be unsafe or a mistake.
     pub(crate) fn warnings(&self) -> &[String] {
         if let Self::Server(server) = self { &server.warnings } else { &[] }
     }

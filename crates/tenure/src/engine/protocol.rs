@@ -71,7 +71,7 @@ pub(super) trait Releasing {
         release: ops::Release,
     ) -> Answering<Result<Release, NodeErrors>>;
 
-    /// Takes the lock from any holder.
+    /// Frees the lock without its token. It keeps data that is no lock, unless `force.any` is set.
     fn force_release(
         self: &Rc<Self>,
         force: ops::ForceRelease,
