@@ -90,7 +90,7 @@ test("a refusal is busy, and has no hold", async (t) => {
   await rival.release();
 
   const [call] = spans("lock", "request");
-  assert.deepEqual(call.attributes, { "tenure.key": key, "tenure.error": "busy" });
+  assert.deepEqual(call.attributes, { "tenure.key": key, "error.type": "tenure.busy" });
   assertRecorded(call, error);
 });
 
@@ -100,7 +100,7 @@ test("refused authentication is unavailable", async (t) => {
   const error = await rejection(serve(client.lock(key), query, 0));
 
   const [call] = spans("lock", "request");
-  assert.deepEqual(call.attributes, { "tenure.key": key, "tenure.error": "unavailable" });
+  assert.deepEqual(call.attributes, { "tenure.key": key, "error.type": "tenure.unavailable" });
   assertRecorded(call, error);
 });
 
@@ -109,7 +109,7 @@ test("a loss during the work is lost", async (t) => {
   const error = await rejection(serve(connect(t).lock(key), () => server.del(key)));
 
   const [, call] = spans("hold", "lock", "request");
-  assert.deepEqual(call.attributes, { "tenure.key": key, "tenure.error": "lost" });
+  assert.deepEqual(call.attributes, { "tenure.key": key, "error.type": "tenure.lost" });
   assertRecorded(call, error);
 });
 
@@ -121,8 +121,18 @@ test("an error of the work is recorded, but not as tenure's", async (t) => {
   assert.equal(error, soldOut);
 
   const [, call] = spans("hold", "lock", "request");
-  assert.deepEqual(call.attributes, { "tenure.key": key });
+  assert.deepEqual(call.attributes, { "tenure.key": key, "error.type": "Error" });
   assertRecorded(call, error);
+});
+
+test("a multi-lock's spans name all its keys", async (t) => {
+  const keys = [uniqueKey(), uniqueKey()];
+  await serve(connect(t).lockAll(keys), query);
+
+  const [, hold, call] = spans("query", "hold", "lock", "request");
+  for (const span of [hold, call]) {
+    assert.deepEqual(span.attributes, { "tenure.key": keys.join() });
+  }
 });
 
 test("the Chinese page has the same code", () => {

@@ -3,6 +3,7 @@ package tracing
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"example.com/tenure"
@@ -11,33 +12,53 @@ import (
 	"go.opentelemetry.io/otel/codes"
 )
 
-// Run is lock.RunWithin with spans. The key only labels the span.
+// Run is lock.RunWithin with spans. The key only labels the spans.
 func Run(
 	ctx context.Context, lock *tenure.Lock, key string, wait time.Duration,
 	work func(context.Context, *tenure.Guard) error,
 ) error {
-	tracer := otel.Tracer("tenure")
-	ctx, call := tracer.Start(ctx, "lock")
-	defer call.End()
-	call.SetAttributes(attribute.String("tenure.key", key))
-
 	tracedWork := func(ctx context.Context, guard *tenure.Guard) error {
-		ctx, hold := tracer.Start(ctx, "hold")
-		defer hold.End()
-		return work(ctx, guard)
+		return inSpan(ctx, "hold", key, func(ctx context.Context) error {
+			return work(ctx, guard)
+		})
 	}
-	err := lock.RunWithin(ctx, wait, tracedWork)
-	if err != nil {
-		call.RecordError(err)
-		call.SetStatus(codes.Error, err.Error())
-	}
+	return inSpan(ctx, "lock", key, func(ctx context.Context) error {
+		return lock.RunWithin(ctx, wait, tracedWork)
+	})
+}
+
+func inSpan(ctx context.Context, name, key string, body func(context.Context) error) error {
+	ctx, span := otel.Tracer("tenure").Start(ctx, name)
+	defer span.End()
+	span.SetAttributes(attribute.String("tenure.key", key))
+	err := errPanic
+	defer func() {
+		if err != nil {
+			span.SetAttributes(attribute.String("error.type", typeOf(err)))
+			span.SetStatus(codes.Error, err.Error())
+		}
+	}()
+	err = body(ctx)
+	return err
+}
+
+var errPanic = errors.New("the work has panicked")
+
+func typeOf(err error) string {
 	switch {
 	case errors.Is(err, tenure.ErrLost):
-		call.SetAttributes(attribute.String("tenure.error", "lost"))
+		return "tenure.lost"
 	case errors.Is(err, tenure.ErrUnavailable):
-		call.SetAttributes(attribute.String("tenure.error", "unavailable"))
+		return "tenure.unavailable"
 	case errors.Is(err, tenure.ErrBusy):
-		call.SetAttributes(attribute.String("tenure.error", "busy"))
+		return "tenure.busy"
+	case errors.Is(err, tenure.ErrInvalid):
+		return "tenure.invalid"
+	case errors.Is(err, tenure.ErrClosed):
+		return "tenure.closed"
+	case errors.Is(err, errPanic):
+		return "panic"
+	default:
+		return fmt.Sprintf("%T", err)
 	}
-	return err
 }

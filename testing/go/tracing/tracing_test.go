@@ -87,12 +87,12 @@ func (s *service) spans(wanted ...string) tracetest.SpanStubs {
 	return spans
 }
 
-// expectAttributes checks the span of a call. kind is empty if tenure has reported no error.
+// expectAttributes checks the span of a call. kind is its error.type, or empty.
 func (s *service) expectAttributes(call tracetest.SpanStub, kind string) {
 	s.Helper()
 	wanted := []attribute.KeyValue{attribute.String("tenure.key", s.key)}
 	if kind != "" {
-		wanted = append(wanted, attribute.String("tenure.error", kind))
+		wanted = append(wanted, attribute.String("error.type", kind))
 	}
 	if !slices.Equal(call.Attributes, wanted) {
 		s.Errorf("got the attributes %v, want %v", call.Attributes, wanted)
@@ -103,12 +103,8 @@ func (s *service) expectAttributes(call tracetest.SpanStub, kind string) {
 func (s *service) expectFailure(call tracetest.SpanStub, err error, kind string) {
 	s.Helper()
 	s.expectAttributes(call, kind)
-	if call.Status.Code != codes.Error {
-		s.Errorf("got the status %v, want an error", call.Status)
-	}
-	message := attribute.String("exception.message", err.Error())
-	if len(call.Events) != 1 || !slices.Contains(call.Events[0].Attributes, message) {
-		s.Errorf("got the events %v, want %v", call.Events, err)
+	if call.Status.Code != codes.Error || call.Status.Description != err.Error() {
+		s.Errorf("got the status %v, want the error %v", call.Status, err)
 	}
 }
 
@@ -174,14 +170,14 @@ func TestARefusalIsBusyAndHasNoHold(t *testing.T) {
 	s.holdAsRival()
 	err := Run(t.Context(), s.lock, s.key, 0, query)
 	expect(t, err, tenure.ErrBusy)
-	s.expectFailure(s.spans("lock")[0], err, "busy")
+	s.expectFailure(s.spans("lock")[0], err, "tenure.busy")
 }
 
 func TestRefusedAuthenticationIsUnavailable(t *testing.T) {
 	s := newService(t)
 	err := Run(t.Context(), s.open("redis://nobody:wrong@"+s.address), s.key, 0, query)
 	expect(t, err, tenure.ErrUnavailable)
-	s.expectFailure(s.spans("lock")[0], err, "unavailable")
+	s.expectFailure(s.spans("lock")[0], err, "tenure.unavailable")
 }
 
 func TestALossDuringTheWorkIsLost(t *testing.T) {
@@ -192,7 +188,7 @@ func TestALossDuringTheWorkIsLost(t *testing.T) {
 		return server.Del(ctx, s.key).Err()
 	})
 	expect(t, err, tenure.ErrLost)
-	s.expectFailure(s.spans("hold", "lock")[1], err, "lost")
+	s.expectFailure(s.spans("hold", "lock")[1], err, "tenure.lost")
 }
 
 func TestAnErrorOfTheWorkIsRecordedButNotAsTenures(t *testing.T) {
@@ -202,5 +198,19 @@ func TestAnErrorOfTheWorkIsRecordedButNotAsTenures(t *testing.T) {
 		return soldOut
 	})
 	expect(t, err, soldOut)
-	s.expectFailure(s.spans("hold", "lock")[1], err, "")
+	s.expectFailure(s.spans("hold", "lock")[1], err, "*errors.errorString")
+}
+
+func TestAPanicFailsBothSpans(t *testing.T) {
+	s := newService(t)
+	defer func() {
+		if cause := recover(); cause != "bug" {
+			t.Errorf("got the panic %v", cause)
+		}
+		for _, span := range s.spans("hold", "lock") {
+			s.expectFailure(span, errPanic, "panic")
+		}
+	}()
+	err := Run(t.Context(), s.lock, s.key, patience, func(context.Context, *tenure.Guard) error { panic("bug") })
+	t.Errorf("Run has returned %v", err)
 }
