@@ -62,7 +62,7 @@ def test_mypy_accepts_the_recipes_and_finds_a_commit_without_await(tmp_path):
     pages = ["docs/fencing.md", "docs/recipes.md", "docs/migrating.md", "README.md"]
     # The views for Django and FastAPI need the models of an application.
     recipes = [code for page in pages for code in snippets(page) if "Item" not in code]
-    given = ["import redis", "r = redis.Redis()", "def choose_seat(taken): ..."]
+    given = ["import redis", "r = redis.Redis()"]
     code = "\n".join([*given, *recipes])
     (tmp_path / "printed.py").write_text(code)
     forgetful = code.replace("await guard.data.commit", "guard.data.commit")

@@ -107,8 +107,7 @@ def test_the_printed_table_is_the_constant():
 
 @pytest.mark.parametrize("page", ["README.md", "README.zh-CN.md"])
 def test_the_front_page_gives_out_each_seat_once(page, programs, url, r):
-    choose_seat = "def choose_seat(taken):\n    return len(taken) + 1"
-    code = "\n".join([choose_seat, *snippets(page)]).replace(PRINTED_ADDRESS, url)
+    code = "\n".join(snippets(page)).replace(PRINTED_ADDRESS, url)
     for buyer in [programs.python("-c", code) for _ in range(3)]:
         buyer.finish()
     assert r.lrange("seats", 0, -1) == [b"1", b"2", b"3"]

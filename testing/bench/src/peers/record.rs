@@ -237,7 +237,7 @@ pub(super) enum Difference {
 }
 
 /// The largest factor between two sides that overlapping ranges make a tie.
-const SMALL_FACTOR: f64 = 1.1;
+pub(super) const SMALL_FACTOR: f64 = 1.1;
 
 /// The larger of two figures divided by the smaller, from their ratio.
 fn factor(ratio: f64) -> f64 {

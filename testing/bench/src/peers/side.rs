@@ -220,14 +220,14 @@ const SLOW_IN_A_BURST: [&str; 3] = ["redislock", "rlock", REDIS_PY_ASYNCIO];
 const STARTS_AT_ONCE: usize = 8;
 
 /// Our client and the plain lock in Rust, Python, Go and Node.js.
-pub(super) const PLAIN_LOCKS: [(&str, &str); 4] = [
+const PLAIN_LOCKS: [(&str, &str); 4] = [
     (TENURE, BASELINE),
     (TENURE_ASYNCIO, REDIS_PY_ASYNCIO),
     (TENURE_GO, GO_REDIS),
     (TENURE_NODE, IOREDIS),
 ];
 
-pub(super) const TUNED_LOCKS: [&str; 2] = [GO_REDIS_TUNED, GO_REDIS_TUNED_10MS];
+const TUNED_LOCKS: [&str; 2] = [GO_REDIS_TUNED, GO_REDIS_TUNED_10MS];
 
 pub(super) const TENURE: &str = "tenure";
 const ON_CLUSTER: &str = "tenure-cluster";
@@ -238,7 +238,7 @@ pub(super) const TENURE_NODE: &str = OwnClient::Node.name();
 pub(super) const IOREDIS: &str = "ioredis";
 pub(super) const REDLOCK: &str = "redlock";
 pub(super) const GO_REDIS: &str = "go-redis";
-const GO_REDIS_TUNED: &str = "go-redis-tuned";
+pub(super) const GO_REDIS_TUNED: &str = "go-redis-tuned";
 const GO_REDIS_TUNED_10MS: &str = "go-redis-tuned-10ms";
 pub(super) const RUEIDISLOCK: &str = "rueidislock";
 pub(super) const REDSYNC: &str = "redsync";

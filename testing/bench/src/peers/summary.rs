@@ -3,32 +3,30 @@
 use super::language::{Bilingual, Language};
 use super::record::{Record, RowRecord};
 use super::row::{
-    BUYERS_240, BenchRow, CALL_P50, CALL_P99, CYCLE, HOLDS, MANY_ITEMS, Measure, PAIRS, SALE_FAST,
-    SALE_REPLICAS, SALES, SERVER_PER_HOLD, SERVER_PER_PAIR, SERVER_PER_SALE,
+    BUYERS_240, BenchRow, Better, CALL_P50, CALL_P99, CYCLE, HOLDS, MANY_ITEMS, Measure, PAIRS,
+    SALE_FAST, SALE_REPLICAS, SALES, SERVER_PER_HOLD, SERVER_PER_PAIR, SERVER_PER_SALE,
 };
-use super::side::{BASELINE, PLAIN_LOCKS, TENURE, TUNED_LOCKS, with_batches};
-use super::table::{range, ratio, shown};
+use super::side::{BASELINE, GO_REDIS, GO_REDIS_TUNED, TENURE, TENURE_GO, with_batches};
+use super::table::{ratio, shown};
 use crate::Trouble;
 
-/// Our clients beside the plain locks and the tuned one. The ratios stand only in the full tables.
-/// `performance` is the text of the English page that has the table of the sale under faults.
+/// The Go client beside the plain lock and the tuned one, since only Go has all three. The other
+/// languages and the ratios stand in the full tables. `performance` is the text of the English page
+/// that has the table of the sale under faults.
 pub(super) fn summary(
     record: &Record,
     performance: &str,
     language: Language,
 ) -> Result<String, Trouble> {
     let head = language.of(Bilingual(
-        "| | tenure | plain lock | tuned plain lock |",
-        "| | tenure | 简单锁 | 调优后的简单锁 |",
+        "| selling one item, in Go | tenure | plain lock | tuned plain lock |",
+        "| 用 Go 售卖一种商品 | tenure | 简单锁 | 调优后的简单锁 |",
     ));
-    let ours = PLAIN_LOCKS.map(|(ours, _)| ours);
-    let plain = PLAIN_LOCKS.map(|(_, plain)| plain);
-    let columns: [&[&str]; 3] = [&ours, &plain, &TUNED_LOCKS];
     let mut lines = vec![head.to_owned(), "|---|--:|--:|--:|".to_owned()];
     lines.push(wrong_stock(performance, language)?);
     for (orders, Line(row, measure, title)) in SUMMARY {
         let Some(figures) = record.row(row) else { continue };
-        let cells = columns.map(|sides| cell(figures, &measure, sides, orders));
+        let cells = cells(figures, &measure, orders);
         lines.push(format!("| {} | {} |", language.of(title), cells.join(" | ")));
     }
     Ok(lines.join("\n"))
@@ -44,13 +42,16 @@ fn wrong_stock(performance: &str, language: Language) -> Result<String, Trouble>
     };
     let lock_alone = next_figure()?;
     let guarded = next_figure()?;
-    let title = language.of(WRONG_STOCK);
-    let ours = match language {
-        Language::English => format!("{guarded} ({lock_alone} if writes are unguarded)"),
-        Language::Chinese => format!("{guarded}（不保护写入时为 {lock_alone}）"),
-    };
-    let theirs = language.of(Bilingual("no guarded writes", "不保护写入"));
-    Ok(format!("| {title} | {ours} | {theirs} | {theirs} |"))
+    Ok(match language {
+        Language::English => format!(
+            "| items of wrong stock after pauses and lost replies ({lock_alone} without guarded \
+             writes) | {guarded} | not guarded | not guarded |"
+        ),
+        Language::Chinese => format!(
+            "| 发生停顿和回复丢失后的库存差额，件（不保护写入时为 {lock_alone}） | {guarded} \
+             | 不保护写入 | 不保护写入 |"
+        ),
+    })
 }
 
 /// The row with guarded writes follows this one.
@@ -59,19 +60,25 @@ const FIRST_ROW_OF_FAULTS: &str = "| one Valkey server | lock alone |";
 /// Counted from 1.
 const COLUMN_OF_WRONG_STOCK: usize = 4;
 
-/// The range of the medians of those sides that were measured.
-fn cell(figures: &RowRecord, measure: &Measure, sides: &[&str], orders: Orders) -> String {
-    let sides = sides.iter().filter_map(|&side| match orders {
-        Orders::One => Some(side),
-        Orders::Batch => with_batches(side),
+/// The median of each column's side, with the best in bold.
+fn cells(figures: &RowRecord, measure: &Measure, orders: Orders) -> [String; 3] {
+    let medians = [TENURE_GO, GO_REDIS, GO_REDIS_TUNED].map(|side| {
+        let side = match orders {
+            Orders::One => side,
+            Orders::Batch => with_batches(side)?,
+        };
+        let is_measured = !figures.series(measure, side).is_empty();
+        is_measured.then(|| figures.median(measure, side))
     });
-    let measured = sides.filter(|side| !figures.series(measure, side).is_empty());
-    let medians: Vec<f64> = measured.map(|side| figures.median(measure, side)).collect();
-    match medians.as_slice() {
-        [] => "–".to_owned(),
-        [only] => shown(*only),
-        several => range(several),
-    }
+    let best = medians.into_iter().flatten().reduce(match measure.better {
+        Better::High => f64::max,
+        Better::Low => f64::min,
+    });
+    medians.map(|median| match median {
+        None => "–".to_owned(),
+        Some(value) if median == best => format!("**{}**", shown(value)),
+        Some(value) => shown(value),
+    })
 }
 
 /// What tenure costs beside the plain lock.
@@ -111,15 +118,20 @@ const SUMMARY: [(Orders, Line); 7] = [
     (Orders::One, Line(SALE_FAST, SERVER_PER_SALE, SERVER_PER_SALE.title)),
 ];
 
-const WRONG_STOCK: Bilingual = Bilingual("wrong stock under faults, items", "故障下的库存差额，件");
 const MEDIAN_CALL: Bilingual =
-    Bilingual("a buyer's wait, median, ms", "买家的等待时间，中位数，ms");
-const SLOW_CALL: Bilingual = Bilingual("a buyer's wait, p99, ms", "买家的等待时间，p99，ms");
-const WITH_BATCHES: Bilingual = Bilingual("sales per second, with batches", "每秒成交数，批量处理");
+    Bilingual("a typical buyer's wait (median), ms", "一般买家的等待时间（中位数），ms");
+const SLOW_CALL: Bilingual = Bilingual(
+    "the slowest buyers' wait (p99), ms; they give up after a second",
+    "最慢的买家的等待时间（p99），ms；等待一秒即放弃",
+);
+const WITH_BATCHES: Bilingual = Bilingual(
+    "sales per second, with four orders in each hold",
+    "每秒成交数，每次持锁处理四个订单",
+);
 const WITH_REPLICAS: Bilingual =
     Bilingual("sales per second, confirmed by two replicas", "每秒成交数，由两个副本确认");
 const OF_MANY_ITEMS: Bilingual =
-    Bilingual("sales per second, over 1000 items", "每秒成交数，1000 种商品");
+    Bilingual("sales per second, with 1000 items instead", "每秒成交数，改为 1000 种商品");
 
 /// A row, one of its measures, and the name of its load.
 const PRICE: [(BenchRow, Measure, &str); 9] = [
@@ -141,25 +153,23 @@ const MANY: &str = "256 tasks with a lock each";
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::peers::side::{BATCHED_GO, TENURE_GO};
+    use crate::peers::side::BATCHED_GO;
 
     #[test]
     fn the_wrong_stock_is_that_of_the_page() {
         let page = "| one Valkey server | lock alone | 900 | 77 | 6 |\n| | guarded | 800 | 1 | 0 |";
         let line = wrong_stock(page, Language::English).unwrap();
-        assert!(line.contains("| 1 (77 if writes are unguarded) |"), "{line}");
+        assert!(line.contains("(77 without guarded writes) | 1 |"), "{line}");
         assert!(wrong_stock("no table", Language::English).is_err());
     }
 
     #[test]
-    fn a_cell_spans_the_measured_languages_and_keeps_batches_apart() {
+    fn the_best_cell_is_bold_and_batches_stay_apart() {
         let mut figures = RowRecord::default();
-        for (side, sales) in [(TENURE, 300.0), (TENURE_GO, 200.0), (BATCHED_GO, 900.0)] {
+        for (side, sales) in [(TENURE_GO, 200.0), (GO_REDIS, 300.0), (BATCHED_GO, 900.0)] {
             figures.add(SALE_FAST, side, &[sales]);
         }
-        let ours = PLAIN_LOCKS.map(|(ours, _)| ours);
-        assert_eq!(cell(&figures, &SALES, &ours, Orders::One), "200–300");
-        assert_eq!(cell(&figures, &SALES, &ours, Orders::Batch), "900");
-        assert_eq!(cell(&figures, &SALES, &TUNED_LOCKS, Orders::One), "–");
+        assert_eq!(cells(&figures, &SALES, Orders::One), ["200", "**300**", "–"]);
+        assert_eq!(cells(&figures, &SALES, Orders::Batch), ["**900**", "–", "–"]);
     }
 }

@@ -1,7 +1,7 @@
 //! A row of figures as a table in Markdown, and what it shows.
 
 use super::language::{Bilingual, Language};
-use super::record::{Difference, RowRecord};
+use super::record::{Difference, RowRecord, SMALL_FACTOR};
 use super::row::{ALL_CPU_PER_SALE, BenchRow, FAILED_CALLS, Measure};
 use super::side::{BASELINE, CONTROL, TENURE, is_ours, reference};
 use crate::figures::median;
@@ -128,19 +128,21 @@ fn control(record: &RowRecord, measure: &Measure, language: Language) -> Option<
     Some(match language {
         Language::English => {
             format!(
-                "* Control, {BASELINE} against itself: {ratio}. A factor up to {noise} is a tie."
+                "* Control, {BASELINE} against itself: {ratio}. A factor up to {noise} is a tie, \
+                 and so is one up to {SMALL_FACTOR} if the ranges overlap."
             )
         }
         Language::Chinese => {
             format!(
-                "* 对照（{BASELINE} 两次测量之比）：{ratio}。两者之比不超过 {noise} 时记为持平。"
+                "* 对照（{BASELINE} 两次测量之比）：{ratio}。两者之比不超过 {noise} 时记为持平；\
+                 如果两者的范围有重叠，不超过 {SMALL_FACTOR} 也记为持平。"
             )
         }
     })
 }
 
 /// The least and the greatest figure.
-pub(super) fn range(figures: &[f64]) -> String {
+fn range(figures: &[f64]) -> String {
     let least = figures.iter().copied().fold(f64::INFINITY, f64::min);
     let most = figures.iter().copied().fold(f64::NEG_INFINITY, f64::max);
     format!("{}–{}", shown(least), shown(most))
@@ -215,6 +217,6 @@ mod tests {
         let table = table(row, &figures, Language::English);
         assert!(table.contains("| **tenure-python** | 3.00 | 3.00–3.00 | 1.50 |"), "{table}");
         assert!(table.contains("| **tenure** | 1.90 | 1.90–1.90 | tie (0.95) |"), "{table}");
-        assert!(table.ends_with("A factor up to 1.10 is a tie."), "{table}");
+        assert!(table.contains("A factor up to 1.10 is a tie, and"), "{table}");
     }
 }
