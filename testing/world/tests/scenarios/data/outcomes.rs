@@ -122,9 +122,25 @@ fn a_refused_resend_says_nothing_about_the_first_copy() {
     let commit = world.start(append(guard.data(), "b"));
     world.advance(MOMENT);
 
-    server.deny("set");
+    // Without GET, the second copy cannot see the receipt.
+    server.deny("get");
 
     assert_unavailable(world.finish(commit), UNKNOWN);
+}
+
+#[test]
+fn a_resend_finds_its_receipt_although_it_may_no_longer_write() {
+    let world = World::new();
+    let server = world.server();
+    let (_alice, guard) = holder(&world, &server.url(), LONG);
+    replace_replies(&server, 1, Instead::Nothing);
+    let commit = world.start(append(guard.data(), "b"));
+    world.advance(MOMENT);
+
+    server.deny("set");
+
+    world.finish(commit).unwrap();
+    assert_eq!(server.get(LOG).unwrap(), "ab");
 }
 
 #[test]
