@@ -55,7 +55,7 @@ class Service:
                     with span("hold", self._key):
                         # Suspends the task, so that the current span must survive an `await`.
                         await asyncio.sleep(0)
-                        work(guard)
+                        return work(guard)
 
     def query(self, guard):
         """Work that makes a span of its own."""
@@ -92,6 +92,10 @@ def test_the_gap_before_the_hold_is_the_wait(service, rival, server, key):
     assert call.start_time < while_waiting < hold.start_time
     assert call.attributes == {"tenure.key": key}
     assert call.status.status_code == StatusCode.UNSET
+
+
+def test_the_call_returns_the_result_of_the_work(service):
+    assert service.serve(lambda _: "sold") == "sold"
 
 
 def test_a_refusal_is_busy_and_has_no_hold(service, rival, key):

@@ -44,11 +44,11 @@ fn wrong_stock(performance: &str, language: Language) -> Result<String, Trouble>
     let guarded = next_figure()?;
     Ok(match language {
         Language::English => format!(
-            "| items of wrong stock after pauses and lost replies ({lock_alone} without guarded \
-             writes) | {guarded} | not guarded | not guarded |"
+            "| items of wrong stock after pauses and lost replies ({lock_alone} with tenure's \
+             lock alone) | {guarded} | not guarded | not guarded |"
         ),
         Language::Chinese => format!(
-            "| 发生停顿和回复丢失后的库存差额，件（不保护写入时为 {lock_alone}） | {guarded} \
+            "| 发生停顿和回复丢失后的库存差额，件（只用 tenure 的锁时为 {lock_alone}） | {guarded} \
              | 不保护写入 | 不保护写入 |"
         ),
     })
@@ -124,12 +124,12 @@ const SLOW_CALL: Bilingual = Bilingual(
     "the slowest buyers' wait (p99), ms; they give up after a second",
     "最慢的买家的等待时间（p99），ms；等待一秒即放弃",
 );
-const WITH_BATCHES: Bilingual = Bilingual(
-    "sales per second, with four orders in each hold",
-    "每秒成交数，每次持锁处理四个订单",
+const WITH_BATCHES: Bilingual =
+    Bilingual("sales per second, in batches of four orders", "每秒成交数，每批四个订单");
+const WITH_REPLICAS: Bilingual = Bilingual(
+    "sales per second, confirmed by two Redis replicas",
+    "每秒成交数，由两个 Redis 副本确认",
 );
-const WITH_REPLICAS: Bilingual =
-    Bilingual("sales per second, confirmed by two replicas", "每秒成交数，由两个副本确认");
 const OF_MANY_ITEMS: Bilingual =
     Bilingual("sales per second, with 1000 items instead", "每秒成交数，改为 1000 种商品");
 
@@ -159,7 +159,7 @@ mod tests {
     fn the_wrong_stock_is_that_of_the_page() {
         let page = "| one Valkey server | lock alone | 900 | 77 | 6 |\n| | guarded | 800 | 1 | 0 |";
         let line = wrong_stock(page, Language::English).unwrap();
-        assert!(line.contains("(77 without guarded writes) | 1 |"), "{line}");
+        assert!(line.contains("(77 with tenure's lock alone) | 1 |"), "{line}");
         assert!(wrong_stock("no table", Language::English).is_err());
     }
 
