@@ -14,9 +14,7 @@ pub(crate) fn install_tools(_: Invocation<'_>) -> Result<(), CommandFailure> {
 }
 
 pub(crate) fn fmt(_: Invocation<'_>) -> Result<(), CommandFailure> {
-    let mut prettier = tool("prettier");
-    prettier.args(["--print-width=100", "--check", "testing/system/frozen/**/*.mts"]);
-    run(prettier.args(SOURCES))
+    run(tool("prettier").args(["--print-width=100", "--check"]).args(SOURCES))
 }
 
 pub(crate) fn lint(_: Invocation<'_>) -> Result<(), CommandFailure> {
@@ -25,8 +23,8 @@ pub(crate) fn lint(_: Invocation<'_>) -> Result<(), CommandFailure> {
     run(tool("eslint").args(["--max-warnings=0", "--config", &settings]).args(SOURCES))
 }
 
-const SOURCES: [&str; 4] =
-    [PACKAGE, "testing/drivers/node", "testing/stacks/node", "testing/system/frozen/**/*.mjs"];
+/// What is formatted and linted. That leaves out the frozen programs, which nobody may edit.
+const SOURCES: [&str; 3] = [PACKAGE, "testing/drivers/node", "testing/stacks/node"];
 
 /// The arguments are for `node --test`.
 pub(crate) fn test(invocation: Invocation<'_>) -> Result<(), CommandFailure> {

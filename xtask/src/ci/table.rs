@@ -19,9 +19,9 @@ pub(super) const SUITES: &[Suite] = &[
     Suite { name: "check:tidy", tier: First, needs: &[], reads: &[FOR_CONTRIBUTORS], load: Busy, run: checks::tidy },
     Suite { name: "rust:xtask", tier: First, needs: &[], reads: &[], load: Builds, run: built::of_xtask },
     Suite { name: "go:fmt", tier: First, needs: &[], reads: &[GO, GO_TESTS, DRIVERS, STACKS], load: Busy, run: go::fmt },
-    Suite { name: "python:fmt", tier: First, needs: &[], reads: &[PYTHON, PYTHON_TESTS, DRIVERS, FROZEN, STACKS, MANUAL], load: Busy, run: python::fmt },
+    Suite { name: "python:fmt", tier: First, needs: &[], reads: &[PYTHON, PYTHON_TESTS, DRIVERS, STACKS, MANUAL], load: Busy, run: python::fmt },
     Suite { name: "build:node", tier: First, needs: &[], reads: &[NODE], load: Busy, run: node::install_tools },
-    Suite { name: "node:fmt", tier: First, needs: &["build:node"], reads: &[NODE_TESTS, DRIVERS, FROZEN, STACKS], load: Busy, run: node::fmt },
+    Suite { name: "node:fmt", tier: First, needs: &["build:node"], reads: &[NODE_TESTS, DRIVERS, STACKS], load: Busy, run: node::fmt },
     Suite { name: "check:page", tier: First, needs: &[], reads: &[COMMAND], load: Busy, run: page::check },
 
     // The README's test command needs no preparation, as on a newcomer's host.
@@ -68,7 +68,7 @@ pub(super) const SUITES: &[Suite] = &[
     Suite { name: "go:lint", tier: Ordinary, needs: &["build:go"], reads: &[GO_TESTS, DRIVERS, STACKS], load: Busy, run: go::lint },
     Suite { name: "rust:doc", tier: Ordinary, needs: RUST, reads: &[MANUAL], load: Builds, run: built::doc_tests },
     Suite { name: "python:lint", tier: Ordinary, needs: &["install:python"], reads: &[PYTHON_TESTS, DRIVERS, FROZEN, STACKS, MANUAL], load: Busy, run: python::lint },
-    Suite { name: "node:lint", tier: Ordinary, needs: &["build:node"], reads: &[NODE_TESTS, DRIVERS, FROZEN, STACKS], load: Busy, run: node::lint },
+    Suite { name: "node:lint", tier: Ordinary, needs: &["build:node"], reads: &[NODE_TESTS, DRIVERS, STACKS], load: Busy, run: node::lint },
     Suite { name: "compat:rust", tier: Ordinary, needs: &["build:releases"], reads: &[FROZEN], load: Busy, run: frozen::rust },
     Suite { name: "check:deny", tier: Ordinary, needs: &[], reads: &[LIBRARY, COMMAND, BRIDGE, PYTHON, NODE, DEMO, TOOLS, &["deny.toml"]], load: Busy, run: dependencies::deny },
 
