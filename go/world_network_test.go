@@ -211,12 +211,9 @@ func (r *relay) serve() {
 	inbox := make(chan frame, 1000)
 	outbox := make(chan delivery, 1000)
 	go r.readCommands(inbox)
-	go func() {
-		for reply := range outbox {
-			time.Sleep(time.Until(reply.due))
-			r.client.Write(reply.raw)
-		}
-	}()
+	closed := make(chan struct{})
+	go r.deliver(outbox, closed)
+	defer close(closed)
 	defer close(outbox)
 	defer r.client.Close()
 	defer r.server.Close()
@@ -243,6 +240,20 @@ func (r *relay) serve() {
 		if len(reply) > 0 && !isLost {
 			outbox <- delivery{raw: reply, due: time.Now().Add(time.Duration(r.network.latency.Load()))}
 		}
+	}
+}
+
+// deliver writes each reply when it is due. It ends with the connection, since no goroutine may outlive its test.
+func (r *relay) deliver(outbox <-chan delivery, closed <-chan struct{}) {
+	for reply := range outbox {
+		if delay := time.Until(reply.due); delay > 0 {
+			select {
+			case <-time.After(delay):
+			case <-closed:
+				return
+			}
+		}
+		r.client.Write(reply.raw)
 	}
 }
 
