@@ -50,6 +50,8 @@ type Guard struct {
 	fenceDue clock.Instant
 	// longestTTL is the longest TTL that was requested for this lease, which bounds how long its key can last.
 	longestTTL time.Duration
+	// unsettledRenewals counts the renewals that are under way, or of which a copy may still reach the server.
+	unsettledRenewals int
 	// failure is why the last renewal has failed, if it has.
 	failure    error
 	isReleased bool
@@ -237,6 +239,7 @@ func (g *Guard) end(why error) (answered <-chan error, loss error, isFirst bool)
 		g.release.cooling = ""
 	}
 	g.release.endsHold = loss == nil
+	g.release.mayBeRenewed = g.unsettledRenewals > 0
 	g.release.held = g.lock.meter.now() - g.acquired
 	g.finish(why)
 	g.timer.Stop()

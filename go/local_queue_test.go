@@ -304,7 +304,7 @@ func TestAReleaseIsRepeatedForAsLongAsTheExtension(t *testing.T) {
 		w.fails(guard.Release(w.Context()), ErrUnavailable)
 		time.Sleep(2 * ttl)
 		u.setDown(false)
-		time.Sleep(transport.MaxReleasePause)
+		time.Sleep(nextRelease)
 		w.isFree()
 	})
 }

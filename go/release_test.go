@@ -8,12 +8,16 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"example.com/tenure/internal/connect"
 	"example.com/tenure/internal/transport"
 	"example.com/tenure/internal/wire"
 )
 
 // longOutage outlasts a key and a tombstone.
 const longOutage = 2 * (ttl + transport.LatestArrival)
+
+// nextRelease is the longest time from the end of an outage to the next try of a release: a dial may just have failed.
+const nextRelease = connect.DialPause + transport.MaxReleasePause
 
 func TestAnUndoWithAnEntryOutlastsAnyOutage(t *testing.T) {
 	for name, kind := range map[string]func(*Lock) *Lock{
@@ -39,6 +43,56 @@ func TestAnUndoWithAnEntryOutlastsAnyOutage(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAReleaseOutlastsARenewalThatArrivesLate(t *testing.T) {
+	for name, timeout := range map[string]time.Duration{"cancelled": ttl / 100, "timed out": time.Hour} {
+		t.Run(name, func(t *testing.T) {
+			onOneServer(t, func(w *world) {
+				u := w.user()
+				guard := w.hold(u.lock)
+				arrival := w.deadline(ttl * 9 / 10)
+				u.set(first(wire.RenewScript, func(command) verdict {
+					<-arrival.Done()
+					return pass
+				}))
+				// Extend fails, unless a resent copy is answered. The first copy arrives late either way.
+				_ = guard.Extend(w.deadline(timeout), ttl)
+				u.setDown(true)
+				w.fails(guard.Release(w.Context()), ErrUnavailable)
+				<-arrival.Done()
+				time.Sleep(ttl / 2)
+
+				u.setDown(false)
+				time.Sleep(nextRelease)
+				w.isFree()
+			})
+		})
+	}
+}
+
+func TestAQuorumsReleaseOutlastsARenewalThatArrivesLate(t *testing.T) {
+	onQuorum(t, 3, func(w *quorumWorld) {
+		u := w.connectedUser()
+		guard := w.hold(u.lock)
+		awaitIdle()
+		arrival := w.deadline(ttl * 9 / 10)
+		u.to[0].set(first(wire.CheckedRenew, func(command) verdict {
+			<-arrival.Done()
+			return pass
+		}))
+		w.ok(guard.Extend(w.Context(), ttl))
+		awaitIdle()
+		u.to[0].setDown(true)
+		w.ok(guard.Release(w.Context()))
+		<-arrival.Done()
+		time.Sleep(ttl / 2)
+		w.hasKeyAt(0)
+
+		u.to[0].setDown(false)
+		time.Sleep(nextRelease)
+		w.isFree()
+	})
 }
 
 func TestOtherUndosEndOnceTheKeyMustHaveExpired(t *testing.T) {

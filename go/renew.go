@@ -86,10 +86,16 @@ func (g *Guard) reportFailedRenewal(failure error) {
 func (g *Guard) raiseTTL(ctx context.Context, ttl time.Duration, withFence bool) error {
 	g.mu.Lock()
 	g.longestTTL = max(g.longestTTL, ttl)
+	g.unsettledRenewals++
 	g.mu.Unlock()
 	sent := clock.Now()
 	request := wire.Renew{Keys: g.lock.keys(), Token: g.release.token, TTL: ttl, WithFence: withFence}
 	result, err := g.release.session.Do(ctx, request, transport.RequestLimit(g.lock.options.TTL))
+	if !result.WasResent && transport.OutcomeOf(err) != transport.Unknown {
+		g.mu.Lock()
+		g.unsettledRenewals--
+		g.mu.Unlock()
+	}
 	if err != nil {
 		return err
 	}

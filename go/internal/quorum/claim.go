@@ -50,6 +50,8 @@ type serverState struct {
 	isAsked bool
 	// mayExist says that the server may have the key, and mayArrive that a request for it may still get there.
 	mayExist, mayArrive bool
+	// mayBeRenewed says that a renewal may still reach the server, and prolong the key.
+	mayBeRenewed bool
 }
 
 func (q *Quorum) newClaim(ctx context.Context, terms wire.Checked) *claim {
@@ -144,8 +146,13 @@ func (c *claim) ask(server int, request wire.Checked, limit time.Duration, done 
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			r := c.read(server, result, err)
-			if outcome := transport.OutcomeOf(err); request.Step == wire.CheckedAcquire && outcome != transport.NotSent {
-				state.mayArrive = state.mayArrive || outcome == transport.Unknown || result.WasResent
+			outcome := transport.OutcomeOf(err)
+			isUnsettled := outcome == transport.Unknown || result.WasResent
+			if request.Step == wire.CheckedRenew && isUnsettled {
+				state.mayBeRenewed = true
+			}
+			if request.Step == wire.CheckedAcquire && outcome != transport.NotSent {
+				state.mayArrive = state.mayArrive || isUnsettled
 				// Assume that the key may exist unless the server has reported another holder. Even a script that
 				// failed with an error may have set it first.
 				state.mayExist = state.mayExist || state.mayArrive || r.key != vote.Taken

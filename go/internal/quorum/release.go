@@ -137,7 +137,7 @@ func (c *claim) releaseAt(server int) wire.Release {
 // mayRemain reports whether a release that has failed is worth repeating.
 func (c *claim) mayRemain(server int, err error) bool {
 	age := now() - c.ending.began
-	if c.serverStates[server].mayArrive {
+	if state := &c.serverStates[server]; state.mayArrive || state.mayBeRenewed {
 		return age < c.longestTTL+transport.LatestArrival
 	}
 	// Repeat until the key must have expired. But give up if the server refuses the release and is not known to have
