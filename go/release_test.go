@@ -46,18 +46,27 @@ func TestAnUndoWithAnEntryOutlastsAnyOutage(t *testing.T) {
 }
 
 func TestAReleaseOutlastsARenewalThatArrivesLate(t *testing.T) {
-	for name, timeout := range map[string]time.Duration{"cancelled": ttl / 100, "timed out": time.Hour} {
+	for name, test := range map[string]struct {
+		kind    func(*Lock) *Lock
+		renewal *wire.Script
+		timeout time.Duration
+	}{
+		"exclusive, cancelled": {func(lock *Lock) *Lock { return lock }, wire.RenewScript, ttl / 100},
+		"exclusive, timed out": {func(lock *Lock) *Lock { return lock }, wire.RenewScript, time.Hour},
+		"reader, cancelled":    {(*Lock).Reader, wire.ShareRenewScript, ttl / 100},
+		"reader, timed out":    {(*Lock).Reader, wire.ShareRenewScript, time.Hour},
+	} {
 		t.Run(name, func(t *testing.T) {
-			onOneServer(t, func(w *world) {
+			everywhere(t, func(w *world) {
 				u := w.user()
-				guard := w.hold(u.lock)
+				guard := w.hold(test.kind(u.lock))
 				arrival := w.deadline(ttl * 9 / 10)
-				u.set(first(wire.RenewScript, func(command) verdict {
+				u.set(first(test.renewal, func(command) verdict {
 					<-arrival.Done()
 					return pass
 				}))
 				// Extend fails, unless a resent copy is answered. The first copy arrives late either way.
-				_ = guard.Extend(w.deadline(timeout), ttl)
+				_ = guard.Extend(w.deadline(test.timeout), ttl)
 				u.setDown(true)
 				w.fails(guard.Release(w.Context()), ErrUnavailable)
 				<-arrival.Done()
