@@ -35,6 +35,31 @@ func TestDialsInAnOutageArePaced(t *testing.T) {
 	})
 }
 
+func TestACallOutlastsARestartShorterThanTheDialPause(t *testing.T) {
+	for _, name := range []string{"TryAcquire", "Extend", "Release", "Ping"} {
+		t.Run(name, func(t *testing.T) {
+			everywhere(t, func(w *world) {
+				u := w.user()
+				u.hasSockets.Store(true)
+				guard := w.hold(u.lock)
+				u.setDown(true)
+				time.AfterFunc(connect.DialPause/2, func() { u.setDown(false) })
+				switch name {
+				case "TryAcquire":
+					_, err := u.Lock("{"+w.key+"}:other", Options{TTL: ttl}).TryAcquire(w.Context())
+					w.ok(err)
+				case "Extend":
+					w.ok(guard.Extend(w.Context(), ttl))
+				case "Release":
+					w.ok(guard.Release(w.Context()))
+				case "Ping":
+					w.ok(u.Ping(w.Context()))
+				}
+			})
+		})
+	}
+}
+
 func TestFailedDialsOfOthersDelayNoRenewal(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		u := w.user()

@@ -17,6 +17,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"example.com/tenure/internal/wire"
@@ -66,6 +67,8 @@ type network struct {
 	latency atomic.Int64
 	// isMuted says that nothing arrives over a subscription.
 	isMuted atomic.Bool
+	// hasSockets makes each new connection a [socket].
+	hasSockets atomic.Bool
 	// connections counts the open ones.
 	connections atomic.Int64
 	// maxClients, if set, is the number of open connections at which the server refuses further ones.
@@ -173,8 +176,24 @@ func (n *network) dial(_ context.Context, kind, address string) (net.Conn, error
 	}
 	n.running = append(n.running, r)
 	go r.serve()
+	if n.hasSockets.Load() {
+		return socket{theirs}, nil
+	}
 	return theirs, nil
 }
+
+// socket is a pipe whose end go-redis sees before it sends a command, as with TCP without TLS. go-redis then dials again
+// by itself.
+type socket struct{ net.Conn }
+
+func (s socket) SyscallConn() (syscall.RawConn, error) {
+	// A pipe refuses a deadline once either end is closed.
+	return nothingToRead{}, s.SetDeadline(time.Time{})
+}
+
+type nothingToRead struct{ syscall.RawConn }
+
+func (nothingToRead) Read(func(uintptr) bool) error { return nil }
 
 type relay struct {
 	network        *network

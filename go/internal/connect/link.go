@@ -40,6 +40,9 @@ type Link struct {
 	awaitsReply atomic.Bool
 	// hasServed says that the server has accepted a command after the login.
 	hasServed atomic.Bool
+	// hasDialFailed says that a dial for the current command has failed. That may be a second dial, which go-redis makes
+	// when it finds the connection closed. The pause after it lets a restarting server come back before the resend.
+	hasDialFailed atomic.Bool
 	// hasFailed says that the login has ended without success.
 	hasFailed atomic.Bool
 	// greeting is the server's error reply to the HELLO of go-redis, which go-redis itself ignores. It explains why a
@@ -76,11 +79,11 @@ func (l *Link) RoundTrip(ctx context.Context, commands ...*redis.Cmd) error {
 	failure := l.process(ctx, commands)
 	isAnswered := failure == nil || wire.IsRefusal(failure)
 	l.awaitsReply.Store(!isAnswered)
+	if l.hasDialFailed.Swap(false) {
+		pauseAfterDial(ctx)
+	}
 	if !l.hasServed.Load() && (!isAnswered || l.stage.Load() != loggedIn) {
 		l.hasFailed.Store(true)
-		if l.stage.Load() == dialing {
-			pauseAfterDial(ctx)
-		}
 		return l.explain(ctx, failure)
 	}
 	if !isAnswered {

@@ -136,6 +136,7 @@ func (w witness) DialHook(next redis.DialHook) redis.DialHook {
 			return nil, ErrReconnected
 		}
 		conn, err := next(ctx, network, address)
+		w.link.hasDialFailed.Store(err != nil)
 		if err == nil {
 			if !w.link.isForMessages.Load() {
 				// Make the socket discard its unsent bytes when it is closed. Set that now and not in Close, since
