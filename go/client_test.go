@@ -134,6 +134,22 @@ func TestCloseGivesUpOnASilentServer(t *testing.T) {
 	})
 }
 
+func TestCloseFailsTheReleasesThatWaitForAConnection(t *testing.T) {
+	// The releases are repeated at random times, so some of them wait for the connection when Close gives up.
+	everywhere(t, func(w *world) {
+		options := w.options
+		options.PoolSize = 1
+		u := w.userWith(options, Options{TTL: ttl})
+		for i := range 200 {
+			w.hold(w.numbered(u, i))
+		}
+		u.setDown(true)
+		began := time.Now()
+		w.fails(u.Close(), ErrUnavailable)
+		w.check(time.Since(began) == maxLimit, "Close took %v", time.Since(began))
+	})
+}
+
 func TestEachGuardIsReleasedOnceWhileCloseRaces(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		u := w.user()

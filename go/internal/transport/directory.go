@@ -3,6 +3,7 @@ package transport
 import (
 	"context"
 	"errors"
+	"maps"
 	"sync"
 	"time"
 
@@ -171,15 +172,21 @@ func (d *directory) nextDeadline() time.Time {
 	return next
 }
 
-// failParked fails all requests that are still waiting for their primary to be found. It is called when the transport
-// closes.
-func (d *directory) failParked() {
+// failWaiting fails all requests that still wait for their primary to be found, or for a connection. It is called once
+// the transport is closed, when no goroutine is left to send them.
+func (d *directory) failWaiting() {
 	d.mu.Lock()
 	parked := d.parked
 	d.parked = nil
+	nodes := maps.Clone(d.nodes)
 	d.mu.Unlock()
 	for _, r := range parked {
 		r.fail(errNoPrimary)
+	}
+	for _, n := range nodes {
+		for _, r := range n.takeAll() {
+			r.fail(context.DeadlineExceeded)
+		}
 	}
 }
 

@@ -103,8 +103,8 @@ func (t *Transport) EndAttempts() { t.beginClose() }
 // Close disconnects, fails all requests, and waits for the transport's goroutines.
 func (t *Transport) Close() {
 	t.endClose()
-	t.directory.failParked()
 	t.tasks.ShutAndWait()
+	t.directory.failWaiting()
 }
 
 // sleep waits for span, or until the transport is closed.
