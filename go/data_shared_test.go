@@ -25,10 +25,15 @@ func (s seller) neighbour() seller {
 	return s
 }
 
-// occupyPool starts so many reads that the next calls wait for sharedLatency. The reads among those then leave in one
-// pipeline, and the commits in another.
+// smallPool is a number of connections that far fewer calls occupy than a server may have.
+const smallPool = 3
+
+// occupyPool gives the client a small pool, and starts a read on each connection. So the next calls wait for
+// sharedLatency. The reads among those then leave in one pipeline, and the commits in another.
 func (s seller) occupyPool() {
-	calls := slices.Repeat([]func() error{s.read}, transport.MaxDataConnections)
+	awaitIdle()
+	s.user.primary.MaxConnections = smallPool
+	calls := slices.Repeat([]func() error{s.read}, smallPool)
 	s.setLatency(sharedLatency)
 	// The first round opens the connections.
 	for _, result := range begin(calls...) {
@@ -65,7 +70,7 @@ func TestSimultaneousCallsSharePipelinesAndGetTheirOwnReplies(t *testing.T) {
 	everywhere(t, func(w *world) {
 		s := w.seller()
 		var calls []func() error
-		for i := range 100 {
+		for i := range transport.MaxDataCalls - smallPool {
 			key := fmt.Sprint(s.stock, i)
 			w.ok(w.admin.Set(w.Context(), key, i, time.Minute).Err())
 			calls = append(calls, s.expect(key, fmt.Sprint(i)))
@@ -248,7 +253,7 @@ func TestCloseEndsTheCallsThatWaitForAPipeline(t *testing.T) {
 		s := w.seller()
 		s.set(each(wire.GuardedScript, silence))
 		began := time.Now()
-		results := begin(append(slices.Repeat([]func() error{s.read}, 2*transport.MaxDataConnections), s.deduct)...)
+		results := begin(append(slices.Repeat([]func() error{s.read}, 2*transport.MaxDataCalls), s.deduct)...)
 		w.ok(s.user.Close())
 		for _, result := range results {
 			w.check(<-result != nil, "a call has succeeded")
@@ -283,7 +288,7 @@ func TestSomeClientsNeverShareAPipelineForData(t *testing.T) {
 				s := w.sellerAs(newUser(w))
 				s.occupyPool()
 				began := time.Now()
-				for _, result := range begin(slices.Repeat([]func() error{s.read}, 3*transport.MaxDataConnections)...) {
+				for _, result := range begin(slices.Repeat([]func() error{s.read}, 3*smallPool)...) {
 					w.ok(<-result)
 				}
 				w.check(time.Since(began) >= 4*sharedLatency, "the reads took only %v", time.Since(began))

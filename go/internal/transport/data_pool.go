@@ -20,9 +20,11 @@ type dataPool struct {
 	// ctx ends with the generation, and closes all connections.
 	ctx   context.Context
 	close context.CancelFunc
+	// inUse is a semaphore with an element for each connection that is in use.
 	inUse chan struct{}
-	// calls counts the guarded calls that are under way.
-	calls atomic.Int64
+	// calls is a semaphore with an element for each call that is at the server, or about to be sent. It has room for
+	// [MaxDataCalls], however many of them share a connection.
+	calls chan struct{}
 	// idle has the unused connections, with the most recently used last. It needs node.mu.
 	idle           []*dataConnection
 	reads, commits sharedLane
@@ -39,7 +41,10 @@ func (n *node) currentDataPool() *dataPool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.data == nil {
-		n.data = &dataPool{inUse: make(chan struct{}, max(1, min(MaxDataConnections, n.transport.MaxConnections)))}
+		n.data = &dataPool{
+			inUse: make(chan struct{}, max(1, min(MaxDataCalls, n.transport.MaxConnections))),
+			calls: make(chan struct{}, MaxDataCalls),
+		}
 		n.data.ctx, n.data.close = context.WithCancel(n.ctx)
 		n.data.reads.pool = n.data
 		n.data.commits.pool = n.data
@@ -50,14 +55,26 @@ func (n *node) currentDataPool() *dataPool {
 // sendData sends one copy of a guarded call over a pooled connection. Its errors are those of [SendGuarded].
 func (n *node) sendData(ctx context.Context, attempt dataAttempt) (any, error) {
 	pool := n.currentDataPool()
-	pool.calls.Add(1)
-	defer pool.calls.Add(-1)
-	if lane := n.sharedLaneFor(pool, attempt); lane != nil {
+	mayShare := n.transport.mayShare(attempt)
+	if err := pool.take(ctx, pool.calls); err != nil {
+		return nil, &Failure{Outcome: NotSent, Cause: err}
+	}
+	if lane := pool.laneOf(attempt.call); mayShare && n.isOpenForSharing(lane) {
 		if value, err := n.sendShared(ctx, lane, attempt.call); err != errCannotShare {
 			return value, err
 		}
+		// The call has given up its slot with the pipeline.
+		if err := pool.take(ctx, pool.calls); err != nil {
+			return nil, &Failure{Outcome: NotSent, Cause: err}
+		}
 	}
-	if err := pool.takeSlot(ctx); err != nil {
+	defer pool.endCalls(1)
+	return n.sendAlone(ctx, pool, attempt)
+}
+
+// sendAlone sends one copy of a guarded call over a connection that carries nothing else meanwhile.
+func (n *node) sendAlone(ctx context.Context, pool *dataPool, attempt dataAttempt) (any, error) {
+	if err := pool.take(ctx, pool.inUse); err != nil {
 		return nil, &Failure{Outcome: NotSent, Cause: err}
 	}
 	conn, err := n.takeForData(ctx, pool, attempt.needsNewConnection)
@@ -66,7 +83,7 @@ func (n *node) sendData(ctx context.Context, attempt dataAttempt) (any, error) {
 	}
 	defer n.giveBackData(pool, conn)
 	// Skip WAIT once over half of the pool is in use. If a replica stalls, waiting commits would otherwise occupy the
-	// connections that reads need.
+	// connections and the slots in pool.calls that reads need.
 	if len(pool.inUse) > cap(pool.inUse)/2 {
 		attempt.wantsWait = false
 	}
@@ -77,15 +94,22 @@ func (n *node) sendData(ctx context.Context, attempt dataAttempt) (any, error) {
 	return value, err
 }
 
-// takeSlot waits for a slot in p.inUse.
-func (p *dataPool) takeSlot(ctx context.Context) error {
+// take waits for a slot in one of the pool's semaphores.
+func (p *dataPool) take(ctx context.Context, slots chan<- struct{}) error {
 	select {
-	case p.inUse <- struct{}{}:
+	case slots <- struct{}{}:
 		return nil
 	case <-p.ctx.Done():
 		return connect.ErrReconnected
 	case <-ctx.Done():
 		return ctx.Err()
+	}
+}
+
+// endCalls frees this many slots in p.calls.
+func (p *dataPool) endCalls(count int) {
+	for range count {
+		<-p.calls
 	}
 }
 
@@ -172,6 +196,16 @@ func (n *node) popIdle(pool *dataPool) *dataConnection {
 	return conn
 }
 
+// closeIdleData closes the pool's idle connections, so that each further call must log in first.
+func (n *node) closeIdleData(pool *dataPool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, conn := range pool.idle {
+		conn.close()
+	}
+	pool.idle = nil
+}
+
 func (c *dataConnection) run(ctx context.Context, attempt dataAttempt) (any, error) {
 	// Check again whether a resend is still safe, since the wait for this connection may have taken long.
 	if attempt.isResend && !attempt.mayResend() {
@@ -241,8 +275,10 @@ func (w *silenceWatch) checkLater(received int64) *time.Timer {
 var errSilentData = errors.New("the server is silent")
 
 const (
-	// MaxDataConnections limits the connections for guarded calls to each primary. Further calls wait.
-	MaxDataConnections = 32
+	// MaxDataCalls limits the guarded calls that a client has at each primary, and so also their connections. Further
+	// calls wait in the client. A server runs the calls that it has received before it reads anybody's next renewal,
+	// and buffers all their replies.
+	MaxDataCalls = 32
 	// slowestUpload is the lowest upload speed that timeouts allow for, in bytes a second: about one megabit.
 	slowestUpload = 128 << 10
 )

@@ -36,51 +36,62 @@ type sharedCall struct {
 	// grantCount is the script's first argument, which shows whether the command was written.
 	grantCount tracer
 	// isClaimed is set by the pipeline before it writes the command, or by the caller when it leaves, whichever comes
-	// first. So a call that was reported as not sent is never written.
+	// first. So a call that was reported as not sent is never written. Whoever sets it must free the call's slot in
+	// pool.calls, so a call that is at the server keeps its slot even if its caller leaves.
 	isClaimed atomic.Bool
 	// done is closed once the command has its reply or its error.
 	done chan struct{}
 }
 
-// sharedLaneFor returns the lane for an attempt, or nil if the attempt needs a connection to itself.
-func (n *node) sharedLaneFor(pool *dataPool, attempt dataAttempt) *sharedLane {
-	t := n.transport
+// mayShare reports whether an attempt is fit for a shared pipeline. If so, it has frozen the call's arguments.
+func (t *Transport) mayShare(attempt dataAttempt) bool {
 	// A hook may expect each guarded call as a single command, with the context of its caller.
-	if len(pool.inUse) < t.SharesDataFrom || t.AvoidsBatches || t.Connector.HasHooks() {
-		return nil
+	if t.AvoidsBatches || t.Connector.HasHooks() {
+		return false
 	}
-	call := attempt.call
-	if attempt.isResend || attempt.wantsWait || call.Size > maxSharedRequest || !call.Freeze() {
-		return nil
-	}
-	lane := &pool.reads
+	return !attempt.isResend && !attempt.wantsWait && attempt.call.Size <= maxSharedRequest && attempt.call.Freeze()
+}
+
+func (p *dataPool) laneOf(call *wire.GuardedCall) *sharedLane {
 	if call.IsCommit() {
-		lane = &pool.commits
+		return &p.commits
+	}
+	return &p.reads
+}
+
+// isOpenForSharing reports whether a lane takes calls now.
+func (n *node) isOpenForSharing(lane *sharedLane) bool {
+	pool := lane.pool
+	if len(pool.inUse) < n.transport.SharesDataFrom {
+		return false
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	// Share only once the pool has grown to a connection for each call. If the server then slows down, calls no longer
 	// arrive together, and would otherwise have to wait for logins.
 	connections := len(pool.idle) + len(pool.inUse)
-	if connections < min(int(pool.calls.Load()), cap(pool.inUse)) || time.Now().Before(lane.pauseEnd) {
-		return nil
-	}
-	return lane
+	return connections >= min(len(pool.calls), cap(pool.inUse)) && !time.Now().Before(lane.pauseEnd)
 }
 
-// sendShared sends one copy of a guarded call in the lane's next pipeline. Its errors are those of [SendGuarded], and
-// [errCannotShare].
+// sendShared sends one copy of a guarded call in the lane's next pipeline, and takes over the caller's slot in
+// pool.calls. Its errors are those of [SendGuarded], and [errCannotShare].
 func (n *node) sendShared(ctx context.Context, lane *sharedLane, guarded *wire.GuardedCall) (any, error) {
 	call := &sharedCall{ctx: ctx, grantCount: tracer{value: uint64(guarded.GrantCount)}, done: make(chan struct{})}
 	call.command = scriptCommand(ctx, "evalsha", wire.GuardedScript.HashWord, guarded.Keys, &call.grantCount, guarded.MoreArgs)
 	n.mu.Lock()
 	lane.queue = append(lane.queue, call)
-	n.dispatchShared(lane)
+	if !lane.isStarting {
+		lane.isStarting = true
+		n.startSender(start{shared: lane})
+	}
 	n.mu.Unlock()
 
 	var cause error
 	select {
 	case <-call.done:
+		if call.claim() {
+			lane.pool.endCalls(1)
+		}
 		value, err := call.command.Result()
 		if errors.Is(err, connect.ErrOverLimit) && !guarded.IsCommit() {
 			return nil, errCannotShare
@@ -94,6 +105,7 @@ func (n *node) sendShared(ctx context.Context, lane *sharedLane, guarded *wire.G
 	if !call.claim() {
 		return nil, cause
 	}
+	lane.pool.endCalls(1)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	lane.queue = slices.DeleteFunc(lane.queue, func(other *sharedCall) bool { return other == call })
@@ -117,18 +129,9 @@ func (c *sharedCall) explain(err error) error {
 	}
 }
 
-// dispatchShared starts a pipeline if the lane has calls that no goroutine will take. It needs n.mu.
-func (n *node) dispatchShared(lane *sharedLane) {
-	if len(lane.queue) == 0 || lane.isStarting {
-		return
-	}
-	lane.isStarting = true
-	n.startSender(start{shared: lane})
-}
-
 // serveShared sends one pipeline of the lane.
 func (n *node) serveShared(lane *sharedLane) {
-	if lane.pool.takeSlot(context.Background()) != nil {
+	if lane.pool.take(context.Background(), lane.pool.inUse) != nil {
 		// The pool has ended, which the callers see for themselves.
 		return
 	}
@@ -155,14 +158,13 @@ func (n *node) serveShared(lane *sharedLane) {
 	}
 }
 
-// takeShared removes the calls for one pipeline from the lane's queue.
+// takeShared empties the lane's queue, and returns its calls.
 func (n *node) takeShared(lane *sharedLane) []*sharedCall {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	calls := slices.Clone(lane.queue[:min(len(lane.queue), maxSharedCalls)])
+	calls := slices.Clone(lane.queue)
 	lane.queue = slices.Delete(lane.queue, 0, len(calls))
 	lane.isStarting = false
-	n.dispatchShared(lane)
 	return calls
 }
 
@@ -175,11 +177,15 @@ func (n *node) exchangeShared(pool *dataPool, calls []*sharedCall) error {
 	if err != nil {
 		return err
 	}
-	defer n.giveBackData(pool, conn)
+	commands := make([]*redis.Cmd, 0, len(calls))
+	defer func() {
+		// Give the connection back first, so that the calls that get the slots find it.
+		n.giveBackData(pool, conn)
+		pool.endCalls(len(commands))
+	}()
 	if !conn.seemsDirect() || conn.needsTexts() {
 		return errCannotShare
 	}
-	commands := make([]*redis.Cmd, 0, len(calls))
 	for _, call := range calls {
 		if call.claim() {
 			commands = append(commands, call.command)
@@ -193,6 +199,8 @@ func (n *node) exchangeShared(pool *dataPool, calls []*sharedCall) error {
 	wasSilent := silence.stop()
 	conn.isBroken = err != nil || wasSilent
 	if err != nil && wasSilent {
+		// A stalled server may still run these calls. Each idle connection could hand it as many again.
+		n.closeIdleData(pool)
 		return errSilentData
 	}
 	for _, command := range commands {
@@ -220,8 +228,6 @@ const (
 	// SharesDataFrom is how many connections for data must be in use before further calls share them. Fewer callers
 	// would seldom meet in a pipeline, and only pay for the hand-off to its goroutine.
 	SharesDataFrom = 2
-	// maxSharedCalls is the most calls in one pipeline. That many keep a server busy for a few milliseconds.
-	maxSharedCalls = 64
 	// maxSharedRequest is the size of the largest call that shares a pipeline.
 	maxSharedRequest = 4 << 10
 	// maxSharedReplies limits the bytes of a pipeline's replies, and so how long a large value delays other callers:
