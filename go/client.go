@@ -41,7 +41,6 @@ type Client struct {
 	close                func() error
 
 	queues  localQueues
-	flow    *flow.Control
 	pending *flow.PendingReleases
 
 	noTTLWarnings noTTLWarnings
@@ -66,6 +65,8 @@ type Client struct {
 // [transport.Transport] describes the methods.
 type servers interface {
 	NewSession(maxTTL time.Duration) transport.Session
+	FlowOf(key string) *flow.Control
+	AddFailedUndos(key string, change int64)
 	Answers() uint64
 	WasReached() bool
 	Backlog(key string) transport.Backlog
@@ -109,7 +110,6 @@ func (c *Client) start(links servers) {
 	c.close = sync.OnceValue(c.closeOnce)
 	c.queues.byLock = map[lockID]*localQueue{}
 	c.pending = flow.NewPendingReleases()
-	c.flow = flow.NewControl()
 	closed := c.closed
 	c.tasks.Start(func() { closeWhenDropped(self, closed, links) })
 }

@@ -65,14 +65,11 @@ func TestCallersThatLeaveAStalledServerMakeNoRoomForAFlood(t *testing.T) {
 					sellers := s.neighbours(300)
 					s.set(silence)
 					before := s.count(wire.GuardedScript)
-					var results []<-chan error
-					for i, seller := range sellers {
+					// Calls that begin together share pipelines, and leave most connections idle.
+					together(len(sellers), func(i int) {
 						ctx := w.deadline(100*time.Millisecond + time.Duration(i)*stagger)
-						results = append(results, inBackground(func() error { return call(ctx, seller) }))
-					}
-					for _, result := range results {
-						w.fails(<-result, ErrUnavailable, context.DeadlineExceeded)
-					}
+						w.fails(call(ctx, sellers[i]), ErrUnavailable, context.DeadlineExceeded)
+					})
 					sent := s.count(wire.GuardedScript) - before
 					w.check(sent < 2*promisedDataCalls, "the server has got %d calls", sent)
 

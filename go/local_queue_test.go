@@ -214,13 +214,15 @@ func TestACrowdOfTriesSharesOnlyLaterRefusals(t *testing.T) {
 	})
 }
 
+func (u user) window() flow.Window { return u.servers.FlowOf(u.lock.key).Window }
+
 func TestRenewalsReleasesAndHandOversPassABacklogOfAttempts(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		u := w.user()
 		guard := w.hold(u.lock)
 		waiter := w.wait(w.Context(), u.lock)
 		for range flow.WindowSize {
-			u.flow.Window <- struct{}{}
+			u.window() <- struct{}{}
 		}
 		before := u.count(wire.AcquireScript)
 		_, err := u.lock.TryAcquire(w.deadline(recent / 2))
@@ -240,9 +242,9 @@ func TestOverdueAttemptsLeaveMostOfTheWindowToOthers(t *testing.T) {
 			go u.Lock(w.key+randomHex(8), Options{}).TryAcquire(w.Context())
 		}
 		awaitIdle()
-		w.check(len(u.flow.Window) == flow.WindowSize, "the attempts have taken %d slots", len(u.flow.Window))
+		w.check(len(u.window()) == flow.WindowSize, "the attempts have taken %d slots", len(u.window()))
 		time.Sleep(300 * time.Millisecond)
-		w.check(len(u.flow.Window) <= flow.WindowSize/16, "overdue attempts keep %d slots", len(u.flow.Window))
+		w.check(len(u.window()) <= flow.WindowSize/16, "overdue attempts keep %d slots", len(u.window()))
 	})
 }
 
@@ -265,9 +267,7 @@ func TestNoAcquisitionBeginsWhileTooManyUndosFail(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		guard := w.hold(w.user().lock)
 		u := w.user()
-		for range flow.MaxFailedUndos - 1 {
-			u.flow.BeginFailedUndo()
-		}
+		u.servers.AddFailedUndos(w.key, flow.MaxFailedUndos-1)
 		waiter := w.wait(w.deadline(time.Second), u.lock)
 		u.setDown(true)
 		<-waiter

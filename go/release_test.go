@@ -3,6 +3,8 @@ package tenure
 import (
 	"context"
 	"fmt"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -131,7 +133,7 @@ func TestOtherUndosEndOnceTheKeyMustHaveExpired(t *testing.T) {
 	}
 }
 
-// Otherwise a shard that refuses writes for long would collect undos until the client begins no more attempts anywhere.
+// Otherwise a server that refuses all scripts for long would collect undos until it gets no more attempts.
 func TestTheUndoOfARefusedJoinEndsOnceTheKeyMustHaveExpired(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		u := w.joiner()
@@ -143,6 +145,63 @@ func TestTheUndoOfARefusedJoinEndsOnceTheKeyMustHaveExpired(t *testing.T) {
 		w.ok(u.Close())
 		w.pretend(nil)
 	})
+}
+
+func TestAWaitThatAServerRefusesToQueueLeavesNoUndoToRepeat(t *testing.T) {
+	for _, replicas := range []int{0, 1} {
+		// The test changes a setting, so it needs a server of its own.
+		runWorld(t, redis.UniversalOptions{Addrs: []string{startServer(t)}}, func(w *world) {
+			holder := w.user()
+			w.hold(w.numbered(holder, 0))
+			u := w.joiner()
+			u.apply(WithReplicas(replicas))
+			w.ok(w.admin.ConfigSet(w.Context(), "min-replicas-to-write", "1").Err())
+			// The first of these locks is held, and the second is free.
+			together(100, func(i int) {
+				_, err := w.numbered(u, i%2).Acquire(w.deadline(time.Second))
+				w.mentions(err, "NOREPLICAS")
+			})
+			awaitIdle()
+			sent := len(u.commands())
+			time.Sleep(time.Second / 2)
+			w.check(len(u.commands()) == sent, "the client has sent %q", u.commands()[sent:])
+			w.check(!strings.Contains(w.logged(), "WARN"), "the client has logged %s", w.logged())
+			w.ok(w.admin.ConfigSet(w.Context(), "min-replicas-to-write", "0").Err())
+		})
+	}
+}
+
+func TestAJoinThatHasRunBehindAnErrorIsUndone(t *testing.T) {
+	for _, errorText := range []string{"ERR Connection timed out", "READONLY it is a replica now"} {
+		onOneServer(t, func(w *world) {
+			u := w.joiner()
+			u.apply(WithReplicas(0))
+			guard := w.hold(w.user().lock)
+			// The server runs each join, and the client gets the error.
+			var isForwarding atomic.Bool
+			w.pretend(func(_ string, c command) any {
+				if !c.calls(wire.AcquireScript) || isForwarding.Load() {
+					return nil
+				}
+				return wire.Refusal(errorText)
+			})
+			u.set(each(wire.AcquireScript, func(c command) verdict {
+				isForwarding.Store(true)
+				defer isForwarding.Store(false)
+				var words []any
+				for _, word := range c {
+					words = append(words, word)
+				}
+				w.ok(w.admin.Do(w.Context(), words...).Err())
+				return pass
+			}))
+			waiter := w.wait(w.deadline(time.Second), u.lock)
+			w.check(len(w.entries()) == 1, "the queue has %q", w.entries())
+			w.mentions((<-waiter).err, errorText)
+			w.ok(guard.Release(w.Context()))
+			w.isFree()
+		})
+	}
 }
 
 func TestCloseEndsAnUndoThatIsNeverAnswered(t *testing.T) {

@@ -85,6 +85,8 @@ type network struct {
 	running []*relay
 	// detour, if set, is where the next connection goes.
 	detour string
+	// deadServer, if set, is the address of a server that accepts no connection.
+	deadServer string
 }
 
 func (n *network) set(f fault) {
@@ -105,6 +107,18 @@ func (n *network) setDown(isDown bool) {
 	n.isDown = isDown
 	n.mu.Unlock()
 	n.cut()
+}
+
+// setDead cuts the connections to one server, and refuses new ones until it is called again, as with "".
+func (n *network) setDead(address string) {
+	n.mu.Lock()
+	n.deadServer = address
+	n.mu.Unlock()
+	for _, r := range n.relays() {
+		if r.address == address {
+			r.client.Close()
+		}
+	}
 }
 
 func (n *network) misleadOnce(address string) {
@@ -154,7 +168,7 @@ func (n *network) dial(_ context.Context, kind, address string) (net.Conn, error
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.dials++
-	if n.isDown {
+	if n.isDown || address == n.deadServer {
 		return nil, errors.New("the test refuses the connection")
 	}
 	if n.detour != "" {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/tenure/internal/clock"
+	"example.com/tenure/internal/flow"
 	"example.com/tenure/internal/task"
 	"example.com/tenure/internal/transport"
 	"example.com/tenure/internal/vote"
@@ -27,6 +28,7 @@ type Quorum struct {
 	servers []*server
 	needed  int
 	answers atomic.Uint64
+	flow    *flow.Control
 
 	// releases tracks the first requests of releases and undos at reachable servers, so that Close can wait for them.
 	releases             task.Group
@@ -36,7 +38,7 @@ type Quorum struct {
 
 // New returns a quorum of these servers. It connects to nothing before the first request.
 func New(configs []ServerConfig) *Quorum {
-	q := &Quorum{needed: vote.Needed(len(configs))}
+	q := &Quorum{needed: vote.Needed(len(configs)), flow: flow.NewControl()}
 	q.closing, q.beginClose = context.WithCancel(context.Background())
 	q.closed, q.endClose = context.WithCancel(context.Background())
 	for _, config := range configs {
@@ -56,6 +58,13 @@ func (q *Quorum) NewSession(maxTTL time.Duration) transport.Session {
 
 // Answers returns how many requests a majority has answered.
 func (q *Quorum) Answers() uint64 { return q.answers.Load() }
+
+// FlowOf returns the one flow control of all keys. No single server can use it up, since an attempt or an undo ends once
+// a majority has answered.
+func (q *Quorum) FlowOf(string) *flow.Control { return q.flow }
+
+// AddFailedUndos changes the number of undos that no majority has answered.
+func (q *Quorum) AddFailedUndos(_ string, change int64) { q.flow.FailedUndos.Add(change) }
 
 // WasReached reports whether any server has ever answered.
 func (q *Quorum) WasReached() bool { return slices.ContainsFunc(q.servers, (*server).WasReached) }

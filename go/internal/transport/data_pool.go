@@ -196,16 +196,6 @@ func (n *node) popIdle(pool *dataPool) *dataConnection {
 	return conn
 }
 
-// closeIdleData closes the pool's idle connections, so that each further call must log in first.
-func (n *node) closeIdleData(pool *dataPool) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for _, conn := range pool.idle {
-		conn.close()
-	}
-	pool.idle = nil
-}
-
 func (c *dataConnection) run(ctx context.Context, attempt dataAttempt) (any, error) {
 	// Check again whether a resend is still safe, since the wait for this connection may have taken long.
 	if attempt.isResend && !attempt.mayResend() {

@@ -199,8 +199,6 @@ func (n *node) exchangeShared(pool *dataPool, calls []*sharedCall) error {
 	wasSilent := silence.stop()
 	conn.isBroken = err != nil || wasSilent
 	if err != nil && wasSilent {
-		// A stalled server may still run these calls. Each idle connection could hand it as many again.
-		n.closeIdleData(pool)
 		return errSilentData
 	}
 	for _, command := range commands {

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"example.com/tenure/internal/flow"
 	"example.com/tenure/internal/topology"
 	"example.com/tenure/internal/wire"
 )
@@ -20,6 +21,8 @@ type directory struct {
 	only *node
 	// changed wakes the driver.
 	changed chan struct{}
+	// flowWithoutPrimary limits the attempts for keys whose primary is not known.
+	flowWithoutPrimary *flow.Control
 
 	// A node's mutex may be locked under mu.
 	mu sync.Mutex
@@ -29,6 +32,8 @@ type directory struct {
 	primaries *topology.SlotMap
 	nodes     map[string]*node
 	parked    []parkedRequest
+	// failedUndos counts the failed undos by slot, so that they follow their slot to another primary.
+	failedUndos map[int]int64
 }
 
 // parkedRequest is a request that waits until the sentinels or cluster nodes have said where its primary is.
@@ -40,7 +45,13 @@ type parkedRequest struct {
 }
 
 func newDirectory(t *Transport) *directory {
-	d := &directory{transport: t, changed: make(chan struct{}, 1), nodes: map[string]*node{}}
+	d := &directory{
+		transport:          t,
+		changed:            make(chan struct{}, 1),
+		flowWithoutPrimary: flow.NewControl(),
+		nodes:              map[string]*node{},
+		failedUndos:        map[int]int64{},
+	}
 	if t.MasterName == "" && !t.IsCluster {
 		d.only = d.nodeAt(t.Addrs[0])
 	}
@@ -124,9 +135,15 @@ func (d *directory) refresh() {
 // follow adopts a new slot map. It retires the servers that are no longer primaries, and resends their recent releases.
 // It needs d.mu.
 func (d *directory) follow(found *topology.SlotMap) {
-	hasChanged := d.primaries != nil && !found.HasSameOwners(d.primaries)
+	if found.HasSameOwners(d.primaries) {
+		d.primaries = found
+		return
+	}
+	isFirst := d.primaries == nil
+	d.countFailedUndos(-1)
 	d.primaries = found
-	if !hasChanged {
+	d.countFailedUndos(1)
+	if isFirst {
 		return
 	}
 	for address, n := range d.nodes {
@@ -199,10 +216,18 @@ func (d *directory) primaryOf(key string) *node {
 
 // owner is primaryOf for a caller that holds d.mu.
 func (d *directory) owner(key string) *node {
+	if d.only != nil {
+		return d.only
+	}
+	return d.ownerOfSlot(wire.KeySlot(key))
+}
+
+// ownerOfSlot is owner for a cluster slot.
+func (d *directory) ownerOfSlot(slot int) *node {
 	if d.primaries == nil {
 		return d.only
 	}
-	address := d.primaries.Owner(wire.KeySlot(key))
+	address := d.primaries.Owner(slot)
 	if address == "" {
 		return nil
 	}
@@ -212,7 +237,7 @@ func (d *directory) owner(key string) *node {
 func (d *directory) nodeAt(address string) *node {
 	n := d.nodes[address]
 	if n == nil {
-		n = &node{transport: d.transport, address: address}
+		n = &node{transport: d.transport, address: address, flow: flow.NewControl()}
 		n.ctx, n.retire = context.WithCancel(d.transport.closed)
 		d.nodes[address] = n
 	}

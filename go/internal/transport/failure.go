@@ -1,6 +1,10 @@
 package transport
 
-import "errors"
+import (
+	"errors"
+
+	"example.com/tenure/internal/wire"
+)
 
 // Outcome is what has become of a request.
 type Outcome int
@@ -45,6 +49,12 @@ func OutcomeOf(err error) Outcome {
 		return failure.Outcome
 	}
 	return Unknown
+}
+
+// HasWrittenNothing reports whether the server has refused an attempt before its first write. A READONLY refusal does not
+// show that, since the client also reports one if it finds the server demoted after the script has run.
+func HasWrittenNothing(err error) bool {
+	return OutcomeOf(err) == Refused && wire.PrecedesWrites(err) && !wire.IsReadOnly(err)
 }
 
 // ErrLeft is the cause for an attempt whose caller no longer waits.
