@@ -34,6 +34,8 @@ pub(in crate::node::redis) struct DataPool {
     is_waking: Cell<bool>,
     is_opening: Cell<bool>,
     open_count: Cell<usize>,
+    /// The requests of all batches that are under way, even if their callers have left.
+    in_flight: Cell<usize>,
     /// Incremented to replace all connections. One from an earlier generation closes after its
     /// batch.
     generation: Cell<u64>,
@@ -55,6 +57,7 @@ impl DataPool {
             is_waking: Cell::new(false),
             is_opening: Cell::new(false),
             open_count: Cell::new(0),
+            in_flight: Cell::new(0),
             generation: Cell::new(0),
             aborted: Notify::new(),
         })
@@ -67,9 +70,8 @@ impl DataPool {
         mut attempt: DataAttempt,
         form: Form,
     ) -> Result<DataReply, NodeError> {
-        // Omit `WAIT` once half of `MAX_CONNECTIONS` are busy. If a replica stalls, `WAIT` must not
-        // occupy the connections that reads need.
-        if self.open_count.get() >= self.idle.borrow().len() + MAX_CONNECTIONS / 2 {
+        // If a replica stalls, `WAIT` must not occupy the room that reads need.
+        if self.is_half_full() {
             attempt.replicas = 0;
         }
         let deadline = attempt.deadline;
@@ -107,6 +109,17 @@ impl DataPool {
         self.aborted.notify_waiters();
     }
 
+    /// Whether half of the connections are busy, or half of [`MAX_CALLS`] are sent or queued.
+    fn is_half_full(&self) -> bool {
+        self.open_count.get() >= self.idle.borrow().len() + MAX_CONNECTIONS / 2
+            || self.in_flight.get() + self.queue.borrow().len() >= MAX_CALLS / 2
+    }
+
+    /// Whether requests are queued, and the server may get another.
+    fn has_work(&self) -> bool {
+        self.in_flight.get() < MAX_CALLS && !self.queue.borrow().is_empty()
+    }
+
     fn enqueue(&self, queued: QueuedAttempt) {
         let mut queue = self.queue.borrow_mut();
         // Before the queue grows, drop the attempts whose callers gave up. Otherwise they would
@@ -121,7 +134,7 @@ impl DataPool {
 
     /// Finds a connection for the queue's next batch.
     fn dispatch(self: &Rc<Self>) {
-        if self.is_waking.get() || self.queue.borrow().is_empty() {
+        if self.is_waking.get() || !self.has_work() {
             return;
         }
         while let Some(idle) = self.idle.borrow_mut().pop() {
@@ -191,8 +204,11 @@ impl DataPool {
         if batch.is_empty() {
             return true;
         }
+        self.in_flight.update(|count| count + batch.len());
         self.dispatch();
-        match self.unless_aborted(connection.exchange(&batch)).await {
+        let exchanged = self.unless_aborted(connection.exchange(&batch)).await;
+        self.in_flight.update(|count| count - batch.len());
+        match exchanged {
             Some(Ok(Some(replies))) => {
                 let was_alone = batch.len() == 1;
                 for (queued, reply) in batch.into_iter().zip(replies) {
@@ -217,7 +233,7 @@ impl DataPool {
         let mut queue = self.queue.borrow_mut();
         let mut batch: Vec<QueuedAttempt> = Vec::new();
         let now = clock::now();
-        while batch.len() < MAX_BATCH
+        while self.in_flight.get() + batch.len() < MAX_CALLS
             && let Some(next) = queue.pop_front()
         {
             if next.caller.is_closed() || now >= next.attempt.send_by {
@@ -234,7 +250,7 @@ impl DataPool {
 
     /// Waits for requests. Returns `false` if the connection is to be closed instead.
     async fn await_work(&self, connection: &mut DataConnection) -> bool {
-        if !self.queue.borrow().is_empty() {
+        if self.has_work() {
             return true;
         }
         let (waker, woken) = oneshot::channel();
@@ -267,8 +283,10 @@ impl DataPool {
 /// server, keep many busy.
 const MAX_CONNECTIONS: usize = 32;
 
-/// The most requests in a batch. The server runs this many scripts in a few milliseconds.
-const MAX_BATCH: usize = 128;
+/// The most guarded calls that a client has at one server, in one batch or in several. Further calls
+/// wait in the queue. A server runs the calls that it has received before it reads anybody's next
+/// renewal, and this many usual ones take it a few milliseconds.
+const MAX_CALLS: usize = 128;
 
 /// How long an idle connection stays open. Load balancers silently drop one after four minutes or
 /// more.

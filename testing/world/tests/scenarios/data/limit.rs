@@ -1,0 +1,84 @@
+//! How many guarded calls a client has at a server.
+
+use tenure::LockGuard;
+use tenure_world::{Client, Task, World, timeout};
+
+use super::{LOG, MOMENT, append, get, holder, is_data, setups};
+use crate::{LONG, in_each, lease::hold, ms, secs};
+
+/// The limit that the manual states.
+const PROMISED_CALLS: usize = 128;
+
+fn guards(world: &World, client: &Client, count: usize) -> Vec<LockGuard> {
+    (0..count).map(|index| hold(world, &client.lock(format!("{{k}}{index}")).ttl(LONG))).collect()
+}
+
+#[test]
+fn a_server_has_a_limited_number_of_guarded_calls_of_one_client() {
+    in_each(setups(), |world, deployment| {
+        let (alice, guard) = holder(world, deployment.url(), LONG);
+        let route = deployment.routes_of(&alice, "k").remove(0);
+        let server = deployment.servers_of("k").remove(0);
+        route.delay_replies(ms(100));
+        drop(server.take_received());
+
+        let reads: Vec<_> =
+            (0..5 * PROMISED_CALLS).map(|_| world.start(get(guard.data(), LOG))).collect();
+
+        for _ in 0..10 {
+            world.advance(ms(90));
+            let received = server.take_received().into_iter().filter(is_data).count();
+            assert!(received <= PROMISED_CALLS, "{received} calls in less than a round trip");
+        }
+        assert!(reads.iter().all(Task::is_finished));
+        assert!(reads.into_iter().all(|read| world.finish(read).unwrap() == "a"));
+    });
+}
+
+#[test]
+fn callers_that_leave_a_stalled_server_make_no_room_for_further_commits() {
+    for stagger in [ms(0), ms(2), ms(25)] {
+        let world = World::new();
+        let server = world.server();
+        let (alice, guard) = holder(&world, &server.url(), LONG);
+        let guards = guards(&world, &alice, 3 * PROMISED_CALLS);
+        // Calls that overlap leave several idle connections.
+        alice.route_to(&server).delay_replies(ms(20));
+        for _ in 0..100 {
+            world.start(get(guard.data(), LOG));
+            world.advance(ms(2));
+        }
+        world.advance(secs(1));
+
+        server.freeze();
+        let deadlines = (0..).map(|index| ms(100) + stagger * index);
+        let commits = guards.iter().zip(deadlines);
+        let commits: Vec<_> = commits
+            .map(|(it, limit)| world.start(timeout(limit, append(it.data(), "b"))))
+            .collect();
+        world.until("all callers have left", || commits.iter().all(Task::is_finished));
+        server.thaw();
+        world.advance(secs(1));
+
+        let applied = server.get(LOG).unwrap().matches('b').count();
+        assert!(applied <= PROMISED_CALLS, "{applied} commits were applied");
+        world.finish(get(guard.data(), LOG)).unwrap();
+    }
+}
+
+#[test]
+fn a_crowd_of_commits_that_wait_for_a_stalled_replica_delays_no_read() {
+    let world = World::new();
+    let server = world.server();
+    let replica = server.add_replica();
+    let (alice, guard) = holder(&world, &format!("{}?replicas=1", server.url()), LONG);
+    let guards = guards(&world, &alice, 2 * PROMISED_CALLS);
+    replica.freeze();
+
+    let commits: Vec<_> = guards.iter().map(|it| world.start(append(it.data(), "b"))).collect();
+    let read = world.start(timeout(3 * MOMENT, get(guard.data(), LOG)));
+
+    world.finish(read).unwrap().unwrap();
+    replica.thaw();
+    commits.into_iter().for_each(|commit| world.finish(commit).unwrap());
+}
