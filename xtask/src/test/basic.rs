@@ -55,11 +55,12 @@ const FEATURES: &str = "tenure-cli/cron,tenure-cli/sqlite,tenure/testing";
 const TARGETS: [&str; 3] = ["contract", "main_paths", "scenarios"];
 
 /// The scenarios of these modules take two thirds of the time, since nothing is optimized here.
-const CROWDS: [&str; 8] = [
+const CROWDS: [&str; 9] = [
     "lease::backlog::",
     "quorum::crowds::",
     "quorum::minority::",
     "quorum::other_libraries::",
+    "routing::sick_shard::",
     "topology::conditions::",
     "waiting::blocked_shares::",
     "waiting::overload",

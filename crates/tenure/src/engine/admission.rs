@@ -4,6 +4,9 @@
 //! engine's channel or its request is at a server. To bound that backlog, each call needs a permit,
 //! which travels with the command. A call that is dropped while it waits for a permit costs the
 //! engine nothing.
+//!
+//! A request about one lock exchanges its permit for one of that lock's server when it reaches the
+//! engine. So a shard that hangs uses up only its own permits.
 
 use std::sync::Arc;
 
@@ -11,15 +14,12 @@ use tokio::sync::Semaphore;
 
 use super::{command::Command, inbox::Permit};
 
-/// Semaphores that limit the calls in progress. Acquisitions use a different one than requests that
-/// keep their permit until answered, so a hung shard cannot block acquisitions at other shards.
+/// Semaphores that limit the calls in progress of a whole client.
 #[derive(Debug)]
 pub(super) struct Admission {
-    /// Permits for commands that are cancelled when their caller stops waiting. The engine returns
-    /// the permit when it begins the command.
+    /// Permits that the engine returns when it receives or begins the command.
     not_begun: Arc<Semaphore>,
-    /// Permits for commands that outlive their caller. The engine returns the permit with the
-    /// answer.
+    /// Permits that the engine returns with the answer, as for a report about all servers.
     not_answered: Arc<Semaphore>,
 }
 
@@ -40,6 +40,7 @@ impl Admission {
             Command::Acquire { .. } | Command::Sleep { .. } | Command::Task(_) => {
                 Some(&self.not_begun)
             }
+            _ if command.request_key().is_some() => Some(&self.not_begun),
             _ => Some(&self.not_answered),
         };
         async move {
@@ -54,4 +55,4 @@ impl Admission {
 
 /// The number of permits of each kind: enough to keep a server busy that is 40 ms away, at 50 000
 /// requests a second.
-const MAX_CALLS: usize = 2_048;
+pub(super) const MAX_CALLS: usize = 2_048;

@@ -96,6 +96,32 @@ impl Command {
             _ => None,
         }
     }
+
+    /// Returns the lock's key if the command is one request to that lock's server, which goes on
+    /// even if its caller stops waiting.
+    pub(super) fn request_key(&self) -> Option<&LockKey> {
+        match self {
+            Self::Acquire { .. } => None,
+            Self::Extend { lease: (_, cell), .. } | Self::Revalidate { lease: (_, cell), .. } => {
+                Some(cell.key())
+            }
+            _ => self.key(),
+        }
+    }
+
+    /// Resolves when the caller of a command with a [`Command::request_key`] stops waiting.
+    pub(super) async fn caller_left(&mut self) {
+        match self {
+            Self::Extend { reply, .. } => reply.closed().await,
+            Self::Revalidate { reply, .. } => reply.closed().await,
+            Self::ReleaseByToken { reply, .. } | Self::ForceRelease { reply, .. } => {
+                reply.closed().await;
+            }
+            Self::Inspect { reply, .. } => reply.closed().await,
+            Self::ReadRecord { reply, .. } => reply.closed().await,
+            _ => std::future::pending().await,
+        }
+    }
 }
 
 /// Receives what the nodes have answered, or why that is not enough.

@@ -3,7 +3,7 @@
 //! One client's requests for a lock must reach the nodes in the order of its calls. So before each
 //! command, the loop lets earlier calls send their first requests, and cancelled calls their undos.
 
-use std::{io, pin::pin, rc::Rc, time::Duration};
+use std::{io, pin::pin, rc::Rc, sync::Arc, time::Duration};
 
 use tenure_core::{Recorded, Timestamp};
 use tokio::sync::oneshot;
@@ -76,8 +76,27 @@ impl<P: Protocol> RunLoop<P> {
         }
     }
 
-    fn handle(self: &Rc<Self>, command: Command, permit: Permit) {
+    fn handle(self: &Rc<Self>, mut command: Command, permit: Permit) {
         self.context().calls.run_ready();
+        let Some(key) = command.request_key() else {
+            return self.execute_in_order(command, permit);
+        };
+        let permits = Arc::clone(&self.protocol.flow(key).permits);
+        if let Ok(at_server) = Arc::clone(&permits).try_acquire_owned() {
+            return self.execute_in_order(command, Some(at_server));
+        }
+        let this = Rc::clone(self);
+        self.context().calls.spawn(async move {
+            tokio::select! {
+                biased;
+                () = command.caller_left() => {}
+                at_server = permits.acquire_owned() => this.execute_in_order(command, at_server.ok()),
+            }
+        });
+    }
+
+    /// Executes a command now, or after the record of a job that it must follow.
+    fn execute_in_order(self: &Rc<Self>, command: Command, permit: Permit) {
         if self.recordings.is_empty() {
             self.execute(command, permit);
         } else if let Some((command, permit)) = self.recordings.admit(command, permit) {

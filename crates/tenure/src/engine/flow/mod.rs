@@ -1,8 +1,11 @@
-//! Flow control: whether a server gets another attempt now. It has two limits.
+//! Flow control: whether a server gets another attempt now. It has two limits for attempts.
 //!
 //! The `window` limits the attempts that the server has yet to answer. But a cancelled attempt leaves
 //! the window, and its caller may try again at once. If the server is slow or hangs, the undos would
 //! fill the memory. So a server with [`MAX_UNDOS`] open undos gets no new attempt.
+//!
+//! Other requests about a lock, such as extensions and inspections, need one of the server's permits
+//! until they are answered.
 //!
 //! On a quorum, a caller stops waiting for a release once a majority has confirmed it. From then
 //! on, the release counts as an open undo at each server that has not answered.
@@ -16,10 +19,14 @@ use std::{
 };
 
 use tenure_core::NodeId;
+use tokio::sync::Semaphore;
 
 use self::window::Window;
 pub(super) use self::window::{Priority, Reservation};
-use super::count::{Counted, OpenCount};
+use super::{
+    admission::MAX_CALLS,
+    count::{Counted, OpenCount},
+};
 use crate::{
     error::{NodeError, NodeErrorKind},
     node::Link,
@@ -53,6 +60,8 @@ impl Flows {
 #[derive(Debug)]
 pub(super) struct Flow {
     window: Window,
+    /// The permits for requests that are no attempts, releases or renewals.
+    pub(super) permits: Arc<Semaphore>,
     /// The name and the open undos of each server.
     servers: Box<[(Arc<str>, OpenCount)]>,
     all_undos: OpenCount,
@@ -69,7 +78,13 @@ pub(super) struct OpenUndo {
 impl Flow {
     pub(super) fn new(names: impl IntoIterator<Item = Arc<str>>, needed: usize) -> Rc<Self> {
         let servers = names.into_iter().map(|name| (name, OpenCount::default())).collect();
-        Rc::new(Self { window: Window::new(), servers, all_undos: OpenCount::default(), needed })
+        Rc::new(Self {
+            window: Window::new(),
+            permits: Arc::new(Semaphore::new(MAX_CALLS)),
+            servers,
+            all_undos: OpenCount::default(),
+            needed,
+        })
     }
 
     pub(super) fn begin_undo(&self, server: NodeId) -> OpenUndo {

@@ -6,6 +6,7 @@ mod failover;
 mod migration;
 mod sentinels;
 mod services;
+mod sick_shard;
 
 use std::{cell::OnceCell, rc::Rc, time::Duration};
 
