@@ -6,7 +6,7 @@ use std::{env, fs};
 use tenure_testkit::workspace_dir;
 
 /// All releases, the oldest first.
-pub(crate) const RELEASES: [Release; 11] = [
+pub(crate) const RELEASES: [Release; 12] = [
     Release {
         commit: "7f74ce7",
         store_layout: 1,
@@ -56,13 +56,15 @@ pub(crate) const RELEASES: [Release; 11] = [
     Release { commit: "74934f87", store_layout: 2, withdrawn: &[], edits_of_examples: &[] },
     Release { commit: "87965c7b", store_layout: 2, withdrawn: &[], edits_of_examples: &[] },
     Release { commit: "275c49c6", store_layout: 2, withdrawn: &[], edits_of_examples: &[] },
+    Release { commit: "53792404", store_layout: 2, withdrawn: &[], edits_of_examples: &[] },
 ];
 
 /// These are not the first with their wire format or store layout, and the latest release stores
 /// every kind of data that they store. Each build takes a minute, so only `full:compat` runs their
 /// commands and Go clients.
-const ONLY_IN_THE_FULL_RUN: [&str; 8] = [
+const ONLY_IN_THE_FULL_RUN: [&str; 9] = [
     "dde96b7d", "a829bdd8", "4e649d77", "456d52ee", "94d47586", "01336f27", "74934f87", "87965c7b",
+    "275c49c6",
 ];
 
 /// Today's clients share a store with those of this layout. They migrate an older one.
