@@ -14,7 +14,7 @@ pub(crate) const NOT_A_LOCK: u8 = 65;
 /// It is unknown whether the lock is free: the server is unreachable, or refuses.
 pub(crate) const UNKNOWN: u8 = 69;
 
-/// The lease was lost while the command ran, whatever the command returned.
+/// The lease was lost before the command had ended, whatever the command returned.
 pub(crate) const LOST: u8 = 70;
 
 /// The system has run out of file descriptors, threads or memory.

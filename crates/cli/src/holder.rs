@@ -97,9 +97,7 @@ pub(crate) fn with_outcome(run: &PastRun, outcome: Outcome) -> String {
             "it did not finish, since its process died or lost the lock".to_owned()
         }
         Outcome::Unknown => "the state of the job is unknown".to_owned(),
-        Outcome::Failed if run.attempt == 0 => {
-            "it failed, since its command could not start".to_owned()
-        }
+        Outcome::Failed if run.attempt == 0 => "it was withdrawn before its work began".to_owned(),
         Outcome::Failed | Outcome::Succeeded => format!("it {}{after}", in_short(run, outcome)),
     };
     format!("{} began{ago} with fencing token {}; {end}", run.holder, run.fencing_token)

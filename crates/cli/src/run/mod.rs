@@ -23,7 +23,7 @@ use std::{
 
 use signal_hook::consts::{SIGCONT, SIGINT, SIGTSTP, SIGTTIN, SIGTTOU};
 use tenure::{
-    Client, Lock, LockKey, LockOptions, LockSet, Loss, LossReason, NodeError, ReleaseError,
+    Client, Lease, Lock, LockKey, LockOptions, LockSet, Loss, LossReason, NodeError, ReleaseError,
     RenewalFailure,
 };
 
@@ -183,7 +183,12 @@ fn hold(
                 return Ok(end.code());
             }
         },
-        Err(failure) => {
+        Err(NotStarted::Lost(Loss { key, reason, failure, .. })) => {
+            // Ignore the result: the loss is reported anyway, and the lock may well be gone.
+            _ = events.block_on(held.withdraw(locks));
+            (key, reason, failure.map(|failure| *failure))
+        }
+        Err(NotStarted::Failed(failure)) => {
             let released = events.block_on(held.withdraw(locks));
             if let Err(error @ ReleaseError::Unconfirmed(_)) = released {
                 print_unconfirmed(&error, wanted, record);
@@ -193,7 +198,7 @@ fn hold(
     };
     record.lost(&key, &reason);
     on_lost::run(wanted, &grants, &reason, events);
-    let failure = lost(&key, &reason, failure.as_ref(), wanted.max_hold);
+    let failure = lost(&key, &reason, failure.as_ref(), wanted.max_hold, record.has_run());
     if !is_own && matches!(reason, LossReason::Gone | LossReason::Taken { .. }) {
         return Err(failure.hint("with --reentrant, the outer hold must last until this run ends"));
     }
@@ -324,6 +329,14 @@ fn wait_for(
     waiting::until_signal(lock.acquire(), client, lock, events, reporting).map(HeldLock::Run)
 }
 
+/// Why a command was not started, although its locks were acquired.
+enum NotStarted {
+    /// A lease had already ended.
+    Lost(Loss),
+    /// The system has refused.
+    Failed(Failure),
+}
+
 /// Runs the command while the locks are held, and ends it if one is lost.
 fn supervise(
     wanted: &RunArgs,
@@ -331,11 +344,11 @@ fn supervise(
     grants: &[Grant],
     events: &mut Events,
     record: &mut RunRecord,
-) -> Result<Ended, Failure> {
+) -> Result<Ended, NotStarted> {
     // Handle the job control signals. By default, the first three would suspend tenure and its
     // renewals, while the command kept running.
     for signal in [SIGTSTP, SIGTTIN, SIGTTOU, SIGCONT] {
-        events.watch_also(signal).map_err(failure::cannot_watch)?;
+        events.watch_also(signal).map_err(failure::cannot_watch).map_err(NotStarted::Failed)?;
     }
     let leases = held.leases(wanted);
     let mut timing = wanted.timing();
@@ -353,7 +366,11 @@ fn supervise(
     environment::pass_leases(&mut command, &leases, timing.ttl, &deadline);
     // Flush tenure's messages, which a thread writes, so that they precede the command's output.
     flush();
-    let child = Child::start(command, terminal).map_err(|error| not_started(wanted, &error))?;
+    // Check the leases last, since this process may have been frozen at any point since the grant.
+    // Killing the command afterwards would be too late, if it is short.
+    leases.iter().try_for_each(Lease::ensure_held).map_err(NotStarted::Lost)?;
+    let child = Child::start(command, terminal)
+        .map_err(|error| NotStarted::Failed(not_started(wanted, &error)))?;
     let grace = timing.kill_after;
     let supervisor = Supervisor::new(child, &leases, terminal, &deadline, grace, wanted);
     let ended = supervisor.until_ended(events, outer);
@@ -365,14 +382,17 @@ fn supervise(
     Ok(ended)
 }
 
+/// The failure after the loss of a lock. `has_run` says whether the command was started.
 fn lost(
     key: &LockKey,
     reason: &LossReason,
     failure: Option<&RenewalFailure>,
     max_hold: Option<Duration>,
+    has_run: bool,
 ) -> Failure {
     let key = failure::quoted(key.as_bytes());
-    let mut what = format!("lost the lock {key} while the command ran: {reason}");
+    let when = if has_run { "while the command ran" } else { "before the command could start" };
+    let mut what = format!("lost the lock {key} {when}: {reason}");
     if *reason == LossReason::MaxHold
         && let Some(max_hold) = max_hold
     {
@@ -390,6 +410,8 @@ fn lost(
         }
         LossReason::Expired => failure.hint("a longer --ttl survives longer outages"),
         LossReason::Paused { .. } => failure.hint("a longer --ttl survives longer pauses"),
+        // The remaining advice is about work that has begun.
+        _ if !has_run => failure,
         LossReason::Released => {
             failure.hint("do not release it with TENURE_TOKEN before the command has ended")
         }

@@ -164,8 +164,14 @@ impl RunRecord {
 
     pub(super) fn lost(&mut self, key: &LockKey, reason: &LossReason) {
         self.outcome = "lost";
+        self.held = Some(self.held());
         self.lost = Some(reason.clone());
         self.lost_key = Some(key.clone());
+    }
+
+    /// Whether the command was started, and has ended.
+    pub(super) const fn has_run(&self) -> bool {
+        self.end.is_some()
     }
 
     /// How long the lock has been held while the command ran.

@@ -79,7 +79,7 @@ impl HeldLock {
         }
     }
 
-    /// Releases the locks at once, because the command could not start. A periodic job is left to
+    /// Releases the locks at once, because the command was not started. A periodic job is left to
     /// other hosts.
     pub(super) async fn withdraw(self, locks: &[Lock]) -> Result<(), ReleaseError> {
         let guards = match self {
@@ -96,7 +96,12 @@ impl HeldLock {
             if let Some(lock) = locks.iter().find(is_its) {
                 // Release by lock token to bypass the minimum hold, which is only for commands that
                 // have run.
-                lock.release(&guard.detach()).await?;
+                match lock.release(&guard.detach()).await {
+                    // The other locks of a set must be released even if this one was lost.
+                    Ok(())
+                    | Err(ReleaseError::NotHeld(_) | ReleaseError::AlreadyReleased { .. }) => {}
+                    Err(error) => return Err(error),
+                }
             }
         }
         Ok(())
