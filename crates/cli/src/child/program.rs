@@ -98,7 +98,8 @@ fn exists(program: &OsStr) -> bool {
 /// Returns the paths at which the system looks for a program, or `None` if `PATH` is unset and the
 /// system uses its built-in list.
 fn places_of(program: &OsStr) -> Option<Vec<PathBuf>> {
-    if program.as_bytes().contains(&b'/') {
+    // Joined to a directory of `PATH`, an empty name would find that directory.
+    if program.is_empty() || program.as_bytes().contains(&b'/') {
         return Some(vec![PathBuf::from(program)]);
     }
     let directories = env::var_os("PATH")?;

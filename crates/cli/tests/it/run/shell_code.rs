@@ -36,6 +36,16 @@ fn shell_code_gets_advice_and_only_its_first_word_is_shown() {
     }
 }
 
+/// An empty name comes from an unset variable. It leads to each directory of `PATH` itself.
+#[test]
+fn an_empty_name_is_a_missing_program() {
+    for call in calls() {
+        let ran =
+            call.args(["--", ""]).run().code(127).mentions(&["cannot run \"\"", "No such file"]);
+        assert!(!ran.stderr.contains("the file exists"), "{ran:?}");
+    }
+}
+
 #[test]
 fn the_advised_form_runs_shell_code() {
     for call in calls() {
