@@ -49,8 +49,8 @@ pub(crate) use self::{
     prefix::Prefix,
     run::{JobArgs, PeriodKind, RESERVE, ReportTarget, RunArgs, Timing},
     script::{
-        AcquireArgs, ExtendArgs, InitArgs, LockArgs, ReleaseArgs, StatusArgs, StealArgs, TOKEN,
-        WaitArgs,
+        AcquireArgs, DEFAULT_MAX_TTL, ExtendArgs, InitArgs, LockArgs, ReleaseArgs, StatusArgs,
+        StealArgs, TOKEN, WaitArgs,
     },
     settings::AcquireSettings,
 };

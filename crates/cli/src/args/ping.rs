@@ -61,6 +61,8 @@ pub(super) fn command() -> Command {
              quorum, a majority of the servers must grant locks, and the trial starts the wait of\n\
              a restarted server. In a cluster, every shard must grant locks; a KEY with a hash\n\
              tag tries only its own. With ?replicas=N, that many replicas must acknowledge.\n\n\
+             A quorum's server that may have lost data grants short locks sooner than long ones.\n\
+             Its line then names the TTL that was tried, which is --max-ttl.\n\n\
              Name a KEY if this user may not use keys that begin with tenure:. It must be one\n\
              that nobody locks. A prefix is put only before such a KEY.\n\n\
              {}\n{}",

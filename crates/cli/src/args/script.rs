@@ -135,7 +135,7 @@ impl InitArgs {
 }
 
 /// The default of `--max-ttl`.
-const DEFAULT_MAX_TTL: Duration = Duration::from_secs(30);
+pub(crate) const DEFAULT_MAX_TTL: Duration = Duration::from_secs(30);
 
 impl AcquireArgs {
     pub(super) fn read(matches: &ArgMatches) -> Result<Self, Failure> {

@@ -1,16 +1,23 @@
 //! Describes in text and in JSON whether a server grants locks.
 
+use std::time::Duration;
+
 use tenure::{NodeError, NodeReport};
 
 use super::trouble_of;
 use crate::{failure::chain, json::Object, level::shortcomings};
 
 /// Describes a server: one line says whether it grants locks, and further lines what it does not
-/// offer.
-pub(super) fn lines(report: &NodeReport) -> String {
-    let first = match &report.trouble {
-        Some(error) => trouble_of(error),
-        None => format!("{} grants locks", report.node),
+/// offer. `tried_ttl` is the longest TTL that was tried, if the server may be closed for longer ones.
+pub(super) fn lines(report: &NodeReport, tried_ttl: Option<Duration>) -> String {
+    let first = match (&report.trouble, tried_ttl) {
+        (Some(error), _) => trouble_of(error),
+        (None, Some(ttl)) => format!(
+            "{} grants locks with a TTL of up to {ttl:?}; check longer ones with --wait-all and \
+             --max-ttl",
+            report.node
+        ),
+        (None, None) => format!("{} grants locks", report.node),
     };
     [first].into_iter().chain(shortcomings(report)).map(|line| line + "\n").collect()
 }

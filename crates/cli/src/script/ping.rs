@@ -12,7 +12,7 @@ use tenure::{
 
 use super::node;
 use crate::{
-    args::{PingArgs, WaitForAll},
+    args::{DEFAULT_MAX_TTL, PingArgs, WaitForAll},
     client::connect,
     exit,
     failure::{Failure, indeterminate, of_config},
@@ -38,7 +38,7 @@ pub(crate) fn ping(wanted: &PingArgs, all: Option<WaitForAll>) -> Result<u8, Fai
         return Err(Failure::new(exit::BUSY, what).hint("name a key that nobody locks"));
     }
     let reports = match all {
-        Some(all) => wait_for_all(lock, all),
+        Some(all) => wait_for_all(lock.clone(), all),
         None => lock.try_primaries(),
     };
     let reports = reports.map_err(|error| match error {
@@ -55,7 +55,15 @@ pub(crate) fn ping(wanted: &PingArgs, all: Option<WaitForAll>) -> Result<u8, Fai
         let nodes = reports.iter().map(node::json);
         Object::new().flag("available", are_enough).objects("nodes", nodes).line()
     } else {
-        reports.iter().map(node::lines).collect()
+        let tried_ttl = all.and_then(|all| all.max_ttl).unwrap_or(DEFAULT_MAX_TTL);
+        // Only the servers of a quorum have markers. Without a majority, asking them again could
+        // take another time limit.
+        let open = (is_quorum && of > 1 && are_enough).then(|| open_for_every_ttl(&lock));
+        let lines = reports.iter().map(|report| {
+            let is_limited = open.as_ref().is_some_and(|open| !open.contains(&report.node));
+            node::lines(report, is_limited.then_some(tried_ttl))
+        });
+        lines.collect()
     })?;
     let needed = if all.is_some() { of } else { needed };
     if granting >= needed {
@@ -95,6 +103,17 @@ fn wait_for_all(mut lock: Lock, all: WaitForAll) -> Result<Vec<NodeReport>, Insp
     }
 }
 
+/// Names the servers of a quorum that are known to grant locks with any TTL. A server that may have
+/// lost data grants only those whose TTL has passed since. This check writes nothing.
+fn open_for_every_ttl(lock: &Lock) -> Vec<String> {
+    let reports = lock.clone().max_ttl(LONGEST_TTL).nodes().unwrap_or_default();
+    reports
+        .into_iter()
+        .filter(|report| report.trouble.is_none())
+        .map(|report| report.node)
+        .collect()
+}
+
 /// The lock with the user's key and prefix, or else with the subcommand's own key.
 pub(super) fn trial_lock(client: &Client, wanted: &PingArgs, own_key: &[u8]) -> Lock {
     match &wanted.key {
@@ -111,6 +130,9 @@ fn refuses_key(report: &NodeReport) -> bool {
 /// The key that is tried by default. Together with the keys that are derived from it, it matches
 /// the pattern `tenure:*`, which users of locks may access.
 const OWN_KEY: &[u8] = b"tenure:{ping}";
+
+/// A TTL that stands for every TTL. It is as long as the longest period of a job.
+const LONGEST_TTL: Duration = Duration::from_secs(366 * 86_400);
 
 /// The pause between two trials, which is also the interval at which a waiter polls.
 const TRIAL_PAUSE: Duration = Duration::from_millis(250);

@@ -75,7 +75,7 @@ pub(crate) fn status(wanted: &StatusArgs) -> Result<u8, Failure> {
         known.map(|inspection| words(&judgement, inspection)).unwrap_or_default()
             + &run_error.map(|error| format!("last run: unknown: {error}\n")).unwrap_or_default()
             + &judgement.job.as_ref().map(job_lines).unwrap_or_default()
-            + &nodes.iter().map(node::lines).collect::<String>()
+            + &nodes.iter().map(|report| node::lines(report, None)).collect::<String>()
     };
     let shown = show(&text);
     inspection.map_err(failed)?;

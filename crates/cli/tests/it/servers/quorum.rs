@@ -66,5 +66,10 @@ fn ping_waits_until_a_server_that_lost_its_data_votes_again() {
 
     nodes.servers()[1].cmd(&["FLUSHALL"]);
     let open = ping().args(["--wait-all", "1m", "--max-ttl", "200ms"]).run().code(0);
-    assert_eq!(open.stdout.matches(" grants locks\n").count(), 5, "{open:?}");
+    assert_eq!(open.stdout.matches(" grants locks").count(), 5, "{open:?}");
+    // The first two servers are still closed for longer locks, which the output must not hide.
+    let lines: Vec<_> = open.stdout.lines().collect();
+    let names_ttl = |line: &&str| line.contains(" grants locks with a TTL of up to 200ms; ");
+    assert!(lines[..2].iter().all(names_ttl), "{open:?}");
+    assert!(lines[2..].iter().any(|line| line.ends_with(" grants locks")), "{open:?}");
 }
