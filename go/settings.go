@@ -15,6 +15,7 @@ import (
 type ClientOption func(*Client)
 
 // WithLogger sets where the client logs losses and failed renewals. The default is [slog.Default].
+// [Client.Close] waits for the logger's handler, so a handler that closes the client must do that in another goroutine.
 func WithLogger(logger *slog.Logger) ClientOption {
 	return func(c *Client) { c.logger = cmp.Or(logger, c.logger) }
 }

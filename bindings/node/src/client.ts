@@ -69,7 +69,8 @@ export class Client {
   readonly #number: number;
   readonly #callCallbacks: () => void;
   #closing: Promise<void> | undefined;
-  #force: (() => void) | undefined;
+  /** Ends a close's wait for the holders. */
+  #stopWaiting: (() => void) | undefined;
 
   static {
     addDisposal(this.prototype, "asyncDispose", function () {
@@ -176,26 +177,31 @@ export class Client {
   }
 
   /**
-   * Ends all waits, lets the holders finish, and disconnects. Do not await it while you hold a lock
-   * of this client, since it would wait for you. With `force`, it releases all locks at once, as
-   * the exit of the process does.
+   * Ends all waits, lets the holders finish, and disconnects. It waits for a holder only until its
+   * lease ends, even if the work goes on. Do not await it while you hold a lock of this client,
+   * since it would wait for you. With `force`, it releases all locks at once, as the exit of the
+   * process does.
    * @throws {TenureError} `unavailable` if releases were not answered within 2 s. Their keys expire.
    */
   async close(options?: { force?: boolean | undefined }): Promise<void> {
     const isForced = check.flag("force", check.onlyOptions(options, ["force"]).force ?? false);
-    this.#closing ??= this.#close();
+    if (!this.#closing) {
+      this.#closing = this.#close();
+      // End the waits only now. That aborts signals, whose listeners may call `close` again.
+      void this.#callers.close().then(this.#stopWaiting);
+    }
     if (isForced) {
-      this.#force?.();
+      this.#stopWaiting?.();
     }
     await this.#closing;
   }
 
+  /** Disconnects once `#stopWaiting` is called. */
   async #close(): Promise<void> {
     thread.keepAlive();
     try {
       await new Promise<void>((resolve) => {
-        this.#force = resolve;
-        void this.#callers.close().then(resolve);
+        this.#stopWaiting = resolve;
       });
       await thread.finish(this.#native.close());
     } finally {

@@ -157,6 +157,9 @@ export class Lease {
   /** Releases the lease, and throws if it was lost. A second call only waits for the first. */
   async release(): Promise<void> {
     if (!this.#isOpen) {
+      // The first call aborts the signal before it sets `#releasing`, and this call may come from a
+      // listener of that signal. So let the first call go on.
+      await Promise.resolve();
       await this.#releasing;
       return;
     }

@@ -41,6 +41,19 @@ test("a forced close ends the waits and releases at once, also during a close", 
   await patient;
 });
 
+test("a release inside a listener of the signal waits for the release that aborted it", async (t) => {
+  const proxy = await startProxy(t);
+  const guard = await connect(t, proxy.url).lock(uniqueKey()).acquire();
+  const releases = [];
+  guard.signal.addEventListener("abort", () => releases.push(guard.release()));
+  proxy.pause();
+  releases.push(guard.release());
+  assert.equal(releases.length, 2);
+  assert.ok(await isPending(Promise.race(releases)));
+  proxy.resume();
+  await Promise.all(releases);
+});
+
 test("work whose client is closed by force is lost", async (t) => {
   const client = connect(t);
   const work = client.lock(uniqueKey()).run(() => client.close({ force: true }));
