@@ -247,3 +247,42 @@ test("bad input is refused when the job is created", async (t) => {
   await assert.rejects(new Job(lock, V1).run(), TypeError);
   await assert.rejects(new Job(lock, V1).run(never, { wait: 1 }), TypeError);
 });
+
+/** Returns a lock of a new client, and a function that closes the client and returns its only warning about this key. */
+function connectWithWarnings(t, key) {
+  const events = [];
+  const client = connect(t, undefined, { onEvent: (event) => events.push(event) });
+  async function warning() {
+    // A close delivers the remaining events.
+    await client.close();
+    const found = events.filter(({ level, fields }) => level === "warn" && fields.key === key);
+    assert.equal(found.length, 1);
+    return found[0];
+  }
+  return { lock: client.lock(key), warning };
+}
+
+test("onEvent gets the warning about a skipped call at the wrong time", async (t) => {
+  const { lock, warning } = connectWithWarnings(t, uniqueKey());
+  const job = new Job(lock, { cron: LEAP_DAYS, zone: "UTC" });
+  await job.run(() => {});
+  assert.equal((await job.run(never)).outcome, "done");
+  assert.match((await warning()).name, /far from every scheduled time/);
+});
+
+test("onEvent gets the warning about a clock that was set back", async (t) => {
+  const key = uniqueKey();
+  const { lock, warning } = connectWithWarnings(t, key);
+  const hour = 3_600_000;
+  const tomorrow = Math.round(Date.now() / hour) + 24;
+  await server.set(`{${key}}:tenure.run.every.${hour}`, `7 ${tomorrow} 1 succeeded 1500 - other`);
+  assert.equal((await new Job(lock, { every: hour }).run(never)).outcome, "done");
+  assert.match((await warning()).message, /clock was set back .* due_again_in=8\d{4}\./);
+});
+
+test("onEvent gets the warning about a run that replaces another schedule", async (t) => {
+  const { lock, warning } = connectWithWarnings(t, uniqueKey());
+  await new Job(lock, YEARLY).run(() => {});
+  await new Job(lock, { cron: LEAP_DAYS, zone: "UTC", force: true }).run(() => {});
+  assert.match((await warning()).message, /schedule has changed.* was=.*0 0 1 7 \*/);
+});

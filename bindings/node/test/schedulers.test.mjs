@@ -31,7 +31,7 @@ function urlOf(source) {
 function moduleOf(language, key) {
   const reports = urlOf("export const { sendReport } = globalThis;");
   const source = printed("docs/jobs.md", language)
-    .replace('"redis://127.0.0.1:6379"', `"${url}", ${JSON.stringify(OPTIONS)}`)
+    .replace('"redis://127.0.0.1:6379", {', `"${url}", { ...${JSON.stringify(OPTIONS)},`)
     .replace("nightly-report", key)
     .replaceAll("0 3 * * *", CRON)
     .replace("./reports.js", reports)
@@ -137,7 +137,7 @@ for (const { name, language, imports, exit } of RECIPES) {
       assert.equal(printed("docs/zh-CN/jobs.md", language), printed("docs/jobs.md", language));
     });
 
-    test("runs the report once, and skips a second tick", async (t) => {
+    test("runs the report once, and warns of a skipped tick at the wrong time", async (t) => {
       const program = await ticking(t, uniqueKey());
       for (const line of ["started", "ran"]) {
         await program.expect(line);
@@ -145,7 +145,7 @@ for (const { name, language, imports, exit } of RECIPES) {
       }
       await program.expect("done");
       program.kill("SIGTERM");
-      assert.equal(await logOf(program), "");
+      assert.match(await logOf(program), /^a skipped call is far from every scheduled time.*\n$/);
     });
 
     test("logs a failure, which a waiting instance retries", async (t) => {

@@ -45,6 +45,48 @@ def test_a_key_without_a_ttl_is_a_warning(client, server, key, caplog):
     assert "without a TTL" in caplog.text
 
 
+def test_a_job_warns_of_a_clock_that_was_set_back(client, server, key, caplog):
+    tomorrow = round(time.time() / 3600) + 24
+    server.set(f"{{{key}}}:tenure.run.every.3600000", f"7 {tomorrow} 1 succeeded 1500 - other")
+    assert client.lock(key).once(tenure.Period.every(3600)).reason == "done"
+    client.close()
+    assert events(caplog, key) == [("WARNING", "the")]
+    assert "the server's clock was set back" in caplog.text
+
+
+def test_a_job_warns_of_another_schedule_and_of_the_wrong_time(client, key, caplog):
+    lock = client.lock(key)
+    lock.once(tenure.Period.cron("0 0 1 7 *", "UTC")).succeed()
+    lock.once(tenure.Period.cron("0 0 29 2 *", "UTC", force=True)).succeed()
+    assert lock.once(tenure.Period.cron("0 0 29 2 *", "UTC")).reason == "done"
+    client.close()
+    assert events(caplog, key) == [("WARNING", "the"), ("WARNING", "a")]
+    assert "schedule has changed" in caplog.text
+    assert "far from every scheduled time" in caplog.text
+
+
+def test_a_handler_may_close_the_client_whose_close_calls_it(url, server, key):
+    client = tenure.Client(url, **OPTIONS)
+    closed = []
+
+    class Closer(logging.Handler):
+        def emit(self, record):
+            if key in record.getMessage():
+                client.close()
+                closed.append(record.tenure_event)
+
+    handler = Closer()
+    logging.getLogger("tenure").addHandler(handler)
+    try:
+        server.set(key, "without a TTL")
+        with pytest.raises(tenure.Busy):
+            client.lock(key).acquire(wait=0)
+        client.close()
+    finally:
+        logging.getLogger("tenure").removeHandler(handler)
+    assert closed == ["held by another client, without a TTL"]
+
+
 def test_the_exit_waits_for_the_last_events(programs, url, key):
     def program(url, key):
         is_done = threading.Event()

@@ -2,6 +2,8 @@
 //!
 //! Metrics are labelled with the class of a lock, never with its key, since the number of keys has
 //! no bound. The names are part of the public interface; `docs/metrics.md` lists them.
+//!
+//! Code that runs on a caller's thread must log through `Engine::log`.
 
 #[cfg(feature = "metrics")]
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -158,6 +160,18 @@ pub(crate) fn release_unconfirmed(key: &LockKey, error: &NodeError) {
 /// wrong time zone.
 pub(crate) fn off_schedule(key: &LockKey) {
     tracing::warn!(%key, "a skipped call is far from every scheduled time; check the time zone");
+}
+
+/// Warns that a job is skipped for `due_again_in`, since its last run lies over a period ahead.
+pub(crate) fn clock_set_back(key: &LockKey, due_again_in: Duration) {
+    let what = "the job last ran in the future, so the server's clock was set back";
+    tracing::warn!(%key, ?due_again_in, "{what}");
+}
+
+/// Warns that a run replaces the schedule `was`, which its call has not named as a former one.
+pub(crate) fn schedule_changed(key: &LockKey, was: &str) {
+    let what = "the job's schedule has changed; give all its hosts the same one";
+    tracing::warn!(%key, was = %Shown::new(was), "{what}");
 }
 
 /// A warning about an address that works, but is not safe.
@@ -339,6 +353,7 @@ mod tests {
             held_again(&key, &class);
             released(&key, &class, fencing_token, Duration::ZERO);
             release_unconfirmed(&key, &error);
+            schedule_changed(&key, odd);
             node_lost(&error, true);
             node_lost(&error, false);
             login_not_renewed(&error);
@@ -415,6 +430,8 @@ mod tests {
             released(&key, &class, fencing_token, Duration::ZERO);
             release_unconfirmed(&key, &error);
             off_schedule(&key);
+            clock_set_back(&key, Duration::ZERO);
+            schedule_changed(&key, "was");
             unwise_address("warning");
             for warning in [
                 NodeWarning::Restarted,

@@ -22,7 +22,12 @@ pub(crate) fn with<T>(subscriber: Option<&Dispatch>, work: impl FnOnce() -> T) -
 
 /// Wraps the `work` of a new thread, so that it uses the current thread's subscriber.
 pub(crate) fn inherit<T>(work: impl FnOnce() -> T) -> impl FnOnce() -> T {
-    // The thread-local may be gone already, since a client may be created while its thread ends.
-    let subscriber = OWN.try_with(|own| own.borrow().clone()).unwrap_or_default();
+    let subscriber = current();
     move || with(subscriber.as_ref(), work)
+}
+
+/// The subscriber that [`with`] has set for this thread, if any.
+pub(crate) fn current() -> Option<Dispatch> {
+    // The thread-local may be gone already, since a client may be created while its thread ends.
+    OWN.try_with(|own| own.borrow().clone()).unwrap_or_default()
 }

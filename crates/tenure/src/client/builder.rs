@@ -139,7 +139,7 @@ impl ClientBuilder {
         self
     }
 
-    /// Sends the events of this client's threads to this subscriber, instead of the global one.
+    /// Sends the events of this client to this subscriber, instead of the global one.
     /// It is for the bindings of this workspace.
     #[doc(hidden)]
     pub fn subscriber(mut self, subscriber: tracing::Dispatch) -> Self {

@@ -59,6 +59,7 @@ mod status;
 
 use std::{
     fmt, io,
+    panic::AssertUnwindSafe,
     sync::{Arc, Mutex, OnceLock, PoisonError, Weak, mpsc as std_mpsc},
     thread::ThreadId,
 };
@@ -112,6 +113,8 @@ struct Inner {
     inbox: Inbox<Command>,
     thread: ThreadId,
     reports: Mutex<Reports>,
+    /// The client's own subscriber, if it has one. Clients and guards must stay `UnwindSafe`.
+    subscriber: AssertUnwindSafe<Option<tracing::Dispatch>>,
 }
 
 /// Receives whether the engine could start. The channel is disconnected when the engine's thread
@@ -173,6 +176,12 @@ impl Engine {
     /// Adds the servers, and whether the engine runs, to a handle's `Debug` output.
     pub(crate) fn describe(&self, shown: &mut fmt::DebugStruct<'_, '_>) {
         shown.field("servers", &self.0.servers).field("is_running", &self.is_running());
+    }
+
+    /// Logs an event from a caller's thread. The client's own subscriber, if it has one, is set only
+    /// on the client's threads, and would otherwise miss the event.
+    pub(crate) fn log(&self, event: impl FnOnce()) {
+        crate::subscriber::with(self.0.subscriber.as_ref(), event);
     }
 
     pub(crate) fn protocol(&self) -> ProtocolKind {
@@ -359,6 +368,7 @@ impl Inner {
             inbox,
             thread,
             reports,
+            subscriber: AssertUnwindSafe(crate::subscriber::current()),
         };
         (inner, setup)
     }

@@ -35,11 +35,11 @@ impl Lock {
             match self.attempt(&mut call, &read, budget.left()).await {
                 Ok(Once::Running(_)) if !is_last => {}
                 Err(error) if budget.outlasts(&error) => {}
-                Ok(skipped @ (Once::Done(_) | Once::Failed(_) | Once::Running(_))) => {
-                    call.warn_if_off_schedule();
-                    return Ok(skipped);
+                Ok(found) => {
+                    self.engine.log(|| call.warn_of(&found));
+                    return Ok(found);
                 }
-                result => return result,
+                Err(error) => return Err(error),
             }
             budget.pause(&self.engine).await;
             (read, _) = self.read_patiently(call.name, budget).await?;

@@ -230,10 +230,21 @@ impl<'a> Call<'a> {
         None
     }
 
-    /// Logs that this call is skipped, if it is far from every scheduled time.
-    pub(super) fn warn_if_off_schedule(&self) {
+    /// Logs whatever in this call's result suggests that runs are being lost.
+    pub(super) fn warn_of(&self, found: &Once) {
+        if let Once::Due(run) = found {
+            if let Some(previous) = run.previous_calendar() {
+                event::schedule_changed(self.key, previous);
+            }
+            return;
+        }
         if self.off_schedule().is_some() {
             event::off_schedule(self.key);
+        }
+        if let Once::Done(last) | Once::Failed(last) = found
+            && let Some(left) = last.due_again_in
+        {
+            event::clock_set_back(self.key, left);
         }
     }
 
