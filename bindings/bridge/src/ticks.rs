@@ -33,7 +33,7 @@ pub fn schedule(expression: &str, zone: &str) -> Result<Calendar, Failure> {
 /// another.
 pub fn former_schedule(expression: &str, zone: &str) -> Result<Calendar, Failure> {
     let expression = without_seconds("was", expression)?;
-    let calendar = if is_prefix(&expression) {
+    let calendar = if is_prefix(expression.trim_start()) {
         Calendar::local(&expression)
     } else {
         Calendar::new(&expression, zone)
@@ -44,8 +44,9 @@ pub fn former_schedule(expression: &str, zone: &str) -> Result<Calendar, Failure
 /// Removes the seconds from each line of six fields. `option` names the expression in errors.
 fn without_seconds(option: &str, expression: &str) -> Result<String, Failure> {
     let mut lines = Vec::new();
-    for line in expression.split(';') {
-        let mut words: Vec<_> = line.split_ascii_whitespace().collect();
+    // Leave the rest of a huge expression unread, since `Calendar` refuses it by its length.
+    for line in expression.splitn(TOO_MANY, ';') {
+        let mut words: Vec<_> = line.split_whitespace().take(TOO_MANY).collect();
         let first_field = usize::from(words.first().is_some_and(|word| is_prefix(word)));
         if let Some(&[seconds, minute, hour, _, month, _]) = words.get(first_field..) {
             if [seconds, minute, hour, month].iter().any(|field| field.contains('?')) {
@@ -55,15 +56,17 @@ fn without_seconds(option: &str, expression: &str) -> Result<String, Failure> {
                 return Err(Failure::invalid(option, HAS_SECONDS));
             }
             words.remove(first_field);
+            lines.push(words.join(" "));
+        } else {
+            lines.push(line.to_owned());
         }
-        lines.push(words.join(" "));
     }
-    Ok(lines.join("; "))
+    Ok(lines.join(";"))
 }
 
 /// Whether the line's day of the week has a step such as `1/2`, which may or may not reach Sunday.
 fn has_open_step_of_weekdays(line: &str) -> bool {
-    let weekdays = line.split_ascii_whitespace().next_back().unwrap_or_default();
+    let weekdays = line.split_whitespace().next_back().unwrap_or_default();
     let mut starts = weekdays.split(',').filter_map(|item| Some(item.split_once('/')?.0));
     starts.any(|start| !matches!(start, "*" | "?" | "0") && !start.contains('-'))
 }
@@ -72,6 +75,9 @@ fn has_open_step_of_weekdays(line: &str) -> bool {
 fn is_prefix(text: &str) -> bool {
     text.starts_with("CRON_TZ=") || text.starts_with("TZ=")
 }
+
+/// More lines or fields than fit into the 200 bytes of a schedule.
+const TOO_MANY: usize = 200;
 
 const HAS_YEAR: &str = "six fields begin with the seconds, and only the two day fields may have \
                         \"?\"; if the last field is a year, as at AWS, remove it";
@@ -100,6 +106,23 @@ mod tests {
                 (result, _) => panic!("{case}: {result:?}"),
             }
         }
+    }
+
+    /// The seconds at the end would be refused first if every line were read.
+    #[test]
+    fn a_huge_schedule_is_refused_before_its_lines_are_read() {
+        let given = "0 3 31 12 *;".repeat(1000) + "30 0 3 * * *";
+        for failure in [schedule(&given, "UTC"), former_schedule(&given, "UTC")] {
+            let message = failure.unwrap_err().message;
+            assert!(message.contains(&format!("is {} bytes long", given.len())), "{message}");
+        }
+    }
+
+    #[test]
+    fn the_limit_counts_neither_prefixes_nor_seconds() {
+        let line = format!("CRON_TZ=Etc/UTC {} 0 3 * * *", "0".repeat(300));
+        let longest = format!("{line};").repeat(17) + &line + ",1,2";
+        assert_eq!(schedule(&longest, "UTC").unwrap().expression().len(), 200);
     }
 
     #[test]

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 )
 
 // Calendar is the cron expressions of a job, in a time zone.
@@ -24,10 +25,16 @@ func New(expressions, zoneName string) (*Calendar, error) {
 func parse(expressions, zoneName string, parseLine func(string) (expression, error)) (*Calendar, error) {
 	c := &Calendar{}
 	prefix, _ := splitZone(expressions)
+	leastBytes := 0
 	for line := range strings.SplitSeq(expressions, ";") {
 		ownPrefix, rest := splitZone(line)
 		if ownPrefix != prefix {
 			return nil, refused(expressions, "a job has one time zone, so give each expression the same prefix")
+		}
+		// Parsing is slow, so refuse a huge schedule before that.
+		leastBytes += leastRecordedBytes(rest)
+		if leastBytes > maxBytes {
+			return nil, tooLong(len(expressions))
 		}
 		parsed, err := parseLine(rest)
 		if err != nil {
@@ -36,8 +43,7 @@ func parse(expressions, zoneName string, parseLine func(string) (expression, err
 		c.lines = append(c.lines, parsed)
 	}
 	if length := len(c.Expression()); length > maxBytes {
-		return nil, fmt.Errorf("the cron expression is %d bytes long; it may have %d bytes; shorten its lists with ranges and steps",
-			length, maxBytes)
+		return nil, tooLong(length)
 	}
 	var err error
 	if c.zone, err = zoneNamed(zoneName); err != nil {
@@ -49,17 +55,33 @@ func parse(expressions, zoneName string, parseLine func(string) (expression, err
 	return c, nil
 }
 
-// splitZone returns the zone in a prefix such as CRON_TZ=Asia/Tokyo, or "", and the rest of the line.
-func splitZone(line string) (zoneName, rest string) {
-	words := strings.Fields(line)
-	if len(words) == 0 {
-		return "", line
+// leastRecordedBytes returns a lower bound on the length of a line in a job's record, which may leave out spaces and a
+// first field of zero seconds.
+func leastRecordedBytes(line string) (length int) {
+	for word := range strings.FieldsSeq(strings.TrimLeft(line, "0")) {
+		length += len(word)
 	}
-	variable, zoneName, _ := strings.Cut(words[0], "=")
+	return length
+}
+
+func tooLong(length int) error {
+	return fmt.Errorf("the cron expression is %d bytes long; it may have %d bytes; shorten its lists with ranges and steps",
+		length, maxBytes)
+}
+
+// splitZone returns the zone in a prefix such as CRON_TZ=Asia/Tokyo, or "", and the rest of the line without
+// the spaces around it.
+func splitZone(line string) (zoneName, rest string) {
+	line = strings.TrimSpace(line)
+	end := strings.IndexFunc(line, unicode.IsSpace)
+	if end < 0 {
+		end = len(line)
+	}
+	variable, zoneName, _ := strings.Cut(line[:end], "=")
 	if zoneName == "" || (variable != "CRON_TZ" && variable != "TZ") {
 		return "", line
 	}
-	return zoneName, strings.Join(words[1:], " ")
+	return zoneName, strings.TrimSpace(line[end:])
 }
 
 // Expression returns the expressions as a job's record has them.

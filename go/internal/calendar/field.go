@@ -2,6 +2,7 @@ package calendar
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -53,11 +54,20 @@ func (f field) parse(list string) (all values, spelled string, err error) {
 		items[i] = f.respell(items[i])
 		matched := f.parseItem(items[i])
 		if matched == 0 {
-			return 0, "", fmt.Errorf("the cron expression's %s is %.64q; %s", f.name, list, f.advice)
+			return 0, "", fmt.Errorf("the cron expression's %s is %.64q; %s", f.name, list, f.adviceFor(items[i]))
 		}
 		all |= matched
 	}
 	return all, strings.Join(items, ","), nil
+}
+
+// adviceFor says what to write instead of an invalid item.
+func (f field) adviceFor(item string) string {
+	if f.name == fields[days].name && strings.EqualFold(item, "L") {
+		return "L, the last day, is not supported; use the first day of the next month, as in '0 3 1 * *', " +
+			"or see docs/schedules.md"
+	}
+	return f.advice
 }
 
 // respell rewrites the forms that only Kubernetes knows: ? becomes *, and 5/15 becomes 5-59/15.
@@ -86,7 +96,8 @@ func (f field) parseItem(item string) values {
 		step = parseNumber(stepText)
 	}
 	from, to := f.parseSpan(span)
-	if step < 1 || from < f.first || to > f.last {
+	// The Rust library refuses a step that leads beyond 16 bits, so it could not read such a record.
+	if step < 1 || from+step > math.MaxUint16 || from < f.first || to > f.last {
 		return 0
 	}
 	var matched values
@@ -107,7 +118,8 @@ func (f field) parseSpan(span string) (from, to int) {
 		return from, from
 	}
 	to = f.parseValue(end)
-	if to == 0 && strings.EqualFold(end, "sun") {
+	// A range such as fri-sun ends at 7, the second Sunday. But sun-sun is only one day.
+	if to == 0 && strings.EqualFold(end, "sun") && !strings.EqualFold(start, "sun") {
 		to = f.last
 	}
 	return from, to
@@ -120,9 +132,9 @@ func (f field) parseValue(text string) int {
 	return parseNumber(text)
 }
 
-// parseNumber returns -1 for anything but a small number.
+// parseNumber returns -1 for anything but a number of up to 16 bits.
 func parseNumber(text string) int {
-	number, err := strconv.ParseUint(text, 10, 8)
+	number, err := strconv.ParseUint(text, 10, 16)
 	if err != nil {
 		return -1
 	}

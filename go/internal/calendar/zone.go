@@ -2,6 +2,9 @@ package calendar
 
 import (
 	"fmt"
+	"os"
+	"path"
+	"slices"
 	"strings"
 	"time"
 )
@@ -18,19 +21,38 @@ func zoneNamed(name string) (zone, error) {
 	if strings.EqualFold(name, "UTC") || name == "Etc/UTC" {
 		return zone{name: "UTC", location: time.UTC}, nil
 	}
-	for _, layout := range []string{"-07", "-07:00", "-0700", "-07:00:00"} {
+	for _, layout := range []string{"-07", "-07:00", "-0700", "-07:00:00", "-070000"} {
 		// Parse also accepts 60 minutes, so compare the digits with its result.
 		if at, err := time.Parse(layout, name); err == nil && at.Format(layout)[1:] == name[1:] {
 			return fixedZone(at), nil
 		}
 	}
 	location, err := time.LoadLocation(name)
+	if err != nil {
+		location, err = time.LoadLocation(spellingInTzdata(name))
+	}
 	// LoadLocation accepts these names, but none of them means the same on another host.
-	if err != nil || name == "" || name == "Local" || name == "localtime" {
+	if err != nil || name == "" || name == "Local" || strings.EqualFold(name, "localtime") {
 		return zone{}, fmt.Errorf("the time zone is %.64q; use UTC, a name like Asia/Kolkata, or an offset like +05:30; "+
 			"on a host without tzdata, import time/tzdata", name)
 	}
-	return zone{name: name, location: location}, nil
+	return zone{name: location.String(), location: location}, nil
+}
+
+// spellingInTzdata corrects the case of a zone's name, as of asia/shanghai, by the host's files. It returns the name
+// unchanged if there is no such file. Go cannot list the zones that time/tzdata embeds, so those need the exact case.
+func spellingInTzdata(name string) string {
+	var spelled string
+	for part := range strings.SplitSeq(name, "/") {
+		// A directory that cannot be read has no entries.
+		entries, _ := os.ReadDir(path.Join(tzdataDirectory, spelled))
+		index := slices.IndexFunc(entries, func(entry os.DirEntry) bool { return strings.EqualFold(entry.Name(), part) })
+		if index < 0 {
+			return name
+		}
+		spelled = path.Join(spelled, entries[index].Name())
+	}
+	return spelled
 }
 
 // fixedZone returns the zone that always has the offset of this time. It has the name that Rust gives it.
@@ -105,6 +127,9 @@ func (z zone) equals(other zone) bool {
 	}
 	return false
 }
+
+// tzdataDirectory is where Linux, macOS and the BSDs keep a file for each zone.
+const tzdataDirectory = "/usr/share/zoneinfo"
 
 // maxOffset is more than any zone differs from UTC.
 const maxOffset = 26 * time.Hour

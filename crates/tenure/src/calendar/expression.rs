@@ -25,6 +25,11 @@ const FIELDS: [(&str, &str); 5] = [
     ),
 ];
 
+/// The advice for `L`, which other schedulers have. Released dashboards cannot read a schedule with
+/// it, and would report no missed run.
+const NO_LAST_DAY: &str = "L, the last day, is not supported; use the first day of the next month, \
+                           as in '0 3 1 * *', or see docs/schedules.md";
+
 /// The first and the last value of each field in Kubernetes, where the day of the week ends at 6,
 /// not 7.
 const RANGES: [(u8, u8); 5] = [(0, 59), (0, 23), (1, 31), (1, 12), (0, 6)];
@@ -42,7 +47,7 @@ pub(super) struct Expression {
 
 impl Expression {
     pub(super) fn parse(given: &str) -> Result<Self, ConfigError> {
-        let fields: Vec<&str> = given.split_ascii_whitespace().collect();
+        let fields: Vec<&str> = given.split_whitespace().collect();
         let (text, cron) = match *fields {
             ["@every", ..] => {
                 let bound = "that names no fixed times, so use periods of that length, or five \
@@ -155,7 +160,9 @@ fn parse_fields(given: [&str; 5]) -> Result<(String, Cron), ConfigError> {
     let both = fields.iter().zip(given);
     for (place, ((field, given), (setting, bound))) in both.zip(FIELDS).enumerate() {
         if !is_valid(field, place) {
-            return Err(refused(setting, given, bound));
+            let wants_last_day = setting == DAY_OF_MONTH
+                && given.split(',').any(|item| item.eq_ignore_ascii_case("L"));
+            return Err(refused(setting, given, if wants_last_day { NO_LAST_DAY } else { bound }));
         }
     }
     let [_, _, day, _, weekday] = &fields;

@@ -17,19 +17,25 @@ impl Lines {
     pub(super) fn parse(given: &str) -> Result<(Self, Option<&str>), ConfigError> {
         let (zone, _) = split_zone(given);
         let mut expressions = Vec::new();
+        let mut least_bytes = 0;
         for line in given.split(';') {
             let (own_zone, expression) = split_zone(line);
             if own_zone != zone {
                 let bound = "a job has one time zone, so give each expression the same prefix";
                 return Err(refused(WHOLE, given, bound));
             }
+            // Parsing is slow, so refuse a huge schedule before that. The recorded text has at
+            // least a byte for each character of the fields.
+            least_bytes +=
+                expression.chars().filter(|c| !c.is_whitespace()).take(MAX_BYTES + 1).count();
+            if least_bytes > MAX_BYTES {
+                return Err(too_long(given));
+            }
             expressions.push(Expression::parse(expression)?);
         }
         let text = expressions.iter().map(Expression::text).collect::<Vec<_>>().join("; ");
         if text.len() > MAX_BYTES {
-            let length = format!("{} bytes long", text.len());
-            let bound = "it may have 200 bytes; shorten its lists with ranges and steps";
-            return Err(ConfigError::setting(WHOLE, length, bound));
+            return Err(too_long(&text));
         }
         Ok((Self { text, expressions }, zone))
     }
@@ -84,12 +90,17 @@ impl PartialEq for Lines {
 
 impl Eq for Lines {}
 
+fn too_long(text: &str) -> ConfigError {
+    let bound = "it may have 200 bytes; shorten its lists with ranges and steps";
+    ConfigError::setting(WHOLE, format!("{} bytes long", text.len()), bound)
+}
+
 /// The zone in a prefix such as `CRON_TZ=Asia/Tokyo`, and the rest of the line.
 fn split_zone(line: &str) -> (Option<&str>, &str) {
     let line = line.trim_start();
     let Some(rest) = line.strip_prefix("CRON_TZ=").or_else(|| line.strip_prefix("TZ=")) else {
         return (None, line);
     };
-    let (zone, expression) = rest.split_once([' ', '\t']).unwrap_or((rest, ""));
+    let (zone, expression) = rest.split_once(char::is_whitespace).unwrap_or((rest, ""));
     (Some(zone), expression)
 }

@@ -178,7 +178,7 @@ fn an_error_names_the_field() {
         ("0 22-2 * * *", "hour is"),
         ("0 L * * *", "hour is"),
         ("0 0 0 * *", "day of month is"),
-        ("0 0 L * *", "day of month is"),
+        ("0 0 L * *", "day of month is \"L\"; L, the last day, is not supported"),
         ("0 0 15W * *", "day of month is"),
         ("0 0 1? * 1", "day of month is"),
         ("0 0 30 feb *", "day of month is \"30\"; that day never comes"),
@@ -209,6 +209,25 @@ fn an_error_names_the_field() {
         let error = Calendar::new("@daily", zone).unwrap_err().to_string();
         assert!(error.starts_with(&format!("the time zone is \"{zone}\"")), "{error}");
     }
+}
+
+/// The error has the given length, since the recorded one is known only after parsing.
+#[test]
+fn a_huge_schedule_is_refused_before_it_is_parsed() {
+    for part in ["0 3 31 12 *;", "0/5,", "1 "] {
+        let given = part.repeat(1000) + "0 3 * * *";
+        let error = Calendar::new(&given, "UTC").unwrap_err().to_string();
+        assert!(error.contains(&format!("is {} bytes long", given.len())), "{part}: {error}");
+    }
+}
+
+#[test]
+fn the_limit_counts_only_what_is_recorded() {
+    let line = format!("CRON_TZ={NEW_YORK}{}0 3 * * *", " ".repeat(300));
+    let longest = format!("{line};").repeat(17) + &line + ",1,2";
+    assert_eq!(calendar(&longest, NEW_YORK).expression().len(), 200);
+    let error = Calendar::new(&longest.replace(",2", ",02"), NEW_YORK).unwrap_err().to_string();
+    assert!(error.contains("is 201 bytes long"), "{error}");
 }
 
 /// A field's text, and the values that it stands for.
