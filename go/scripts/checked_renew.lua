@@ -119,7 +119,7 @@ end
 local function read(key)
 local value = beginning(key)
 if type(value) ~= 'table' then return value end
-if string.sub(value.err, 1, 9) == 'WRONGTYPE' then
+if string.sub(tostring(value.err), 1, 9) == 'WRONGTYPE' then
 return nil, redis.call('TYPE', KEYS[key]).ok
 end
 redis.call('GETRANGE', KEYS[key], 0, 255)
@@ -166,7 +166,8 @@ redis.pcall('PEXPIRE', KEYS[fence], fence_ttl)
 end
 end
 local function refusal_of(reply)
-return type(reply) == 'table' and string.find(reply.err, '^[@_%l%d: ]*%-?READONLY') and reply
+return type(reply) == 'table'
+and string.find(tostring(reply.err), '^[@_%l%d: ]*%-?READONLY') and reply
 end
 local function not_primary(key)
 return refusal_of(redis.pcall('ZREMRANGEBYRANK', KEYS[key], '1', '0'))
@@ -175,7 +176,7 @@ local function failure(lock)
 local value = beginning(lock)
 if not value then return {'gone'} end
 if type(value) == 'string' then return {'held', value} end
-if string.sub(value.err, 1, 9) ~= 'WRONGTYPE' then return {'error', value.err} end
+if string.sub(tostring(value.err), 1, 9) ~= 'WRONGTYPE' then return {'error', value.err} end
 return {'type', redis.call('TYPE', KEYS[lock]).ok}
 end
 local failures, leases, lock, group = {}, 0, 1, 2

@@ -8,7 +8,7 @@ end
 local function read(key)
 local value = beginning(key)
 if type(value) ~= 'table' then return value end
-if string.sub(value.err, 1, 9) == 'WRONGTYPE' then
+if string.sub(tostring(value.err), 1, 9) == 'WRONGTYPE' then
 return nil, redis.call('TYPE', KEYS[key]).ok
 end
 redis.call('GETRANGE', KEYS[key], 0, 255)
@@ -114,7 +114,7 @@ local request, most = ARGV[1], ARGV[2]
 local function source()
 local refusal = redis.pcall('ZREMRANGEBYRANK', KEYS[QUEUE], 1, 0)
 if type(refusal) ~= 'table' then return 'primary' end
-local word = string.match(refusal.err, '^[@_%l%d: ]*%-?(%u+)')
+local word = string.match(tostring(refusal.err), '^[@_%l%d: ]*%-?(%u+)')
 if word == 'READONLY' then return 'replica', refusal end
 if word == 'ERR' or word == 'NOPERM' or word == 'T' then return 'unverified', refusal end
 return 'primary'
@@ -155,7 +155,7 @@ end
 end
 local turn = redis.call('ZSCORE', KEYS[QUEUE], OTHERS)
 if turn and tonumber(turn) < TOMBSTONES then waiting = waiting - 1 end
-elseif string.sub(waiting.err, 1, 9) == 'WRONGTYPE' then
+elseif string.sub(tostring(waiting.err), 1, 9) == 'WRONGTYPE' then
 waiting, fault = 0, 'queue'
 else
 return waiting

@@ -3,7 +3,8 @@ local function given(argument)
 if argument ~= '' then return argument end
 end
 local function refusal_of(reply)
-return type(reply) == 'table' and string.find(reply.err, '^[@_%l%d: ]*%-?READONLY') and reply
+return type(reply) == 'table'
+and string.find(tostring(reply.err), '^[@_%l%d: ]*%-?READONLY') and reply
 end
 local function not_primary(key)
 return refusal_of(redis.pcall('ZREMRANGEBYRANK', KEYS[key], '1', '0'))
@@ -17,7 +18,7 @@ end
 local function read(key)
 local value = beginning(key)
 if type(value) ~= 'table' then return value end
-if string.sub(value.err, 1, 9) == 'WRONGTYPE' then
+if string.sub(tostring(value.err), 1, 9) == 'WRONGTYPE' then
 return nil, redis.call('TYPE', KEYS[key]).ok
 end
 redis.call('GETRANGE', KEYS[key], 0, 255)
@@ -508,7 +509,9 @@ if is_holder then return hold_share(caller, value) end
 local function refuse_if_late(request, token)
 local tombstone = redis.pcall('ZSCORE', KEYS[QUEUE], '!' .. token)
 if type(tombstone) == 'table' then
-if string.sub(tombstone.err, 1, 9) == 'WRONGTYPE' then return {request, 'fault', 'queue'} end
+if string.sub(tostring(tombstone.err), 1, 9) == 'WRONGTYPE' then
+return {request, 'fault', 'queue'}
+end
 tombstone = redis.call('ZSCORE', KEYS[QUEUE], '!' .. token)
 end
 return tombstone and {request, 'cancelled'}

@@ -7,14 +7,15 @@ end
 local function read(key)
 local value = beginning(key)
 if type(value) ~= 'table' then return value end
-if string.sub(value.err, 1, 9) == 'WRONGTYPE' then
+if string.sub(tostring(value.err), 1, 9) == 'WRONGTYPE' then
 return nil, redis.call('TYPE', KEYS[key]).ok
 end
 redis.call('GETRANGE', KEYS[key], 0, 255)
 return redis.call('EXISTS', KEYS[key]) == 1 and ''
 end
 local function refusal_of(reply)
-return type(reply) == 'table' and string.find(reply.err, '^[@_%l%d: ]*%-?READONLY') and reply
+return type(reply) == 'table'
+and string.find(tostring(reply.err), '^[@_%l%d: ]*%-?READONLY') and reply
 end
 local function not_primary(key)
 return refusal_of(redis.pcall('ZREMRANGEBYRANK', KEYS[key], '1', '0'))

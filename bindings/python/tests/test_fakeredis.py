@@ -92,16 +92,50 @@ def test_data_needs_the_hash_tag_unlike_on_a_real_server(fake, blocking, key):
         guard.data.read("GET", f"{key}:stock")
 
 
-def test_a_failing_command_is_unavailable_unlike_on_a_real_server(fake, r, blocking, server, key):
+def test_a_failing_command_is_named_as_on_a_real_server(fake, r, blocking, server, key):
     def commit(client):
         with client.lock(f"{{{key}}}:lock").acquire() as guard:
             guard.data.commit([("SET", key, "before"), ("SADD", key, 1), ("SET", key, "after")])
 
-    with pytest.raises(tenure.Invalid, match="command 2 has failed"):
-        commit(blocking)
-    with pytest.raises(tenure.Unavailable, match="Error running script"):
-        commit(fake)
+    for client in [blocking, fake]:
+        with pytest.raises(tenure.Invalid, match=r"command 2 has failed.*WRONGTYPE"):
+            commit(client)
     assert (server.get(key), r.get(key)) == ("before", b"before")
+
+
+def test_a_failing_read_is_invalid(fake, r):
+    r.sadd("stock", 1)
+    with fake.lock(LOCK).acquire() as guard, pytest.raises(tenure.Invalid, match="WRONGTYPE"):
+        guard.data.read("GET", "stock")
+
+
+def test_a_job_runs_once(fake, r):
+    period = tenure.Period.cron("0 0 29 2 *", "UTC")
+    with fake.lock(LOCK).once(period) as run:
+        run.data.commit([("INCR", "stock")])
+    assert fake.lock(LOCK).once(period).reason == "done"
+    assert fake.lock(LOCK).last_run().state == "succeeded"
+    assert r.get("stock") == b"1"
+
+
+def test_a_key_of_another_type_gives_the_results_of_a_real_server(fake, r, blocking, server, key):
+    def outcome(call):
+        try:
+            return bool(call())
+        except tenure.Error as error:
+            return type(error)
+
+    def outcomes(client, redis_client, suffix):
+        name = f"{{{key}}}:{len(suffix)}"
+        lock = client.lock(name)
+        guard = lock.acquire()
+        redis_client.delete(name + suffix)
+        redis_client.hset(name + suffix, "field", 1)
+        calls = [lambda: guard.extend(60), guard.release, lock.inspect, lock.try_acquire]
+        return [outcome(call) for call in calls]
+
+    for suffix in ["", ":tenure:queue"]:
+        assert outcomes(fake, r, suffix) == outcomes(blocking, server, suffix), suffix
 
 
 def test_from_redis_takes_a_client_of_the_tcp_server_but_no_mock(r):

@@ -26,7 +26,7 @@ local request, most = ARGV[1], ARGV[2]
 local function source()
   local refusal = redis.pcall('ZREMRANGEBYRANK', KEYS[QUEUE], 1, 0)
   if type(refusal) ~= 'table' then return 'primary' end
-  local word = string.match(refusal.err, '^[@_%l%d: ]*%-?(%u+)')
+  local word = string.match(tostring(refusal.err), '^[@_%l%d: ]*%-?(%u+)')
   if word == 'READONLY' then return 'replica', refusal end
   if word == 'ERR' or word == 'NOPERM' or word == 'T' then return 'unverified', refusal end
   return 'primary'
@@ -76,7 +76,7 @@ if type(waiting) == 'number' then
   end
   local turn = redis.call('ZSCORE', KEYS[QUEUE], OTHERS)
   if turn and tonumber(turn) < TOMBSTONES then waiting = waiting - 1 end
-elseif string.sub(waiting.err, 1, 9) == 'WRONGTYPE' then
+elseif string.sub(tostring(waiting.err), 1, 9) == 'WRONGTYPE' then
   waiting, fault = 0, 'queue'
 else
   return waiting

@@ -8,6 +8,9 @@
 //! try a fast path for the usual case. Begin with `lib/queue.lua`, `lib/acquire.lua` and
 //! `lib/release.lua`. `build.rs` assembles the scripts.
 //!
+//! A script passes the `err` of a failed command through `tostring` before it uses the text. In
+//! fakeredis, with which users test their programs, that field is not a Lua string.
+//!
 //! During the property test, a preloaded library freezes and moves the server's clock. The test
 //! compares replies, values, TTLs and fencing tokens. It also runs against more than four hundred
 //! scripts that are broken on purpose, and must reject each one.

@@ -12,7 +12,7 @@ local record = redis.pcall('GETRANGE', KEYS[2], '0', '1023') or '' -- nil at Kvr
 local refusal = not_primary(2)
 if refusal then return refusal end
 if type(record) == 'table' then
-  if string.sub(record.err, 1, 9) ~= 'WRONGTYPE' then return record end
+  if string.sub(tostring(record.err), 1, 9) ~= 'WRONGTYPE' then return record end
   record = 'other'
 end
 return {ARGV[1], clock_digits(), record}

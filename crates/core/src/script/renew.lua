@@ -20,7 +20,7 @@ local function failure(lock)
   local value = beginning(lock)
   if not value then return {'gone'} end
   if type(value) == 'string' then return {'held', value} end
-  if string.sub(value.err, 1, 9) ~= 'WRONGTYPE' then return {'error', value.err} end
+  if string.sub(tostring(value.err), 1, 9) ~= 'WRONGTYPE' then return {'error', value.err} end
   return {'type', redis.call('TYPE', KEYS[lock]).ok}
 end
 

@@ -6,7 +6,9 @@ require 'lib/keys'
 local function refuse_if_late(request, token)
   local tombstone = redis.pcall('ZSCORE', KEYS[QUEUE], '!' .. token)
   if type(tombstone) == 'table' then
-    if string.sub(tombstone.err, 1, 9) == 'WRONGTYPE' then return {request, 'fault', 'queue'} end
+    if string.sub(tostring(tombstone.err), 1, 9) == 'WRONGTYPE' then
+      return {request, 'fault', 'queue'}
+    end
     -- For any other error, repeat the command without pcall, so that the script fails with it.
     tombstone = redis.call('ZSCORE', KEYS[QUEUE], '!' .. token)
   end

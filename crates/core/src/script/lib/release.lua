@@ -60,7 +60,7 @@ local function release_as_other(caller, value, other_type, queue_error)
   if refusal then return refusal end
   -- Return that error, so that the caller repeats the release. Otherwise the token could still get
   -- the lock. If the queue's key has another type, no repeat is needed, since nothing is granted.
-  if queue_error and string.sub(queue_error.err, 1, 9) ~= 'WRONGTYPE' then
+  if queue_error and string.sub(tostring(queue_error.err), 1, 9) ~= 'WRONGTYPE' then
     return queue_error
   end
   local is_repeated = type(mark) == 'string' or caller.cooling and value == caller.cooling

@@ -16,7 +16,7 @@ end
 local function read(key)
   local value = beginning(key)
   if type(value) ~= 'table' then return value end
-  if string.sub(value.err, 1, 9) == 'WRONGTYPE' then
+  if string.sub(tostring(value.err), 1, 9) == 'WRONGTYPE' then
     return nil, redis.call('TYPE', KEYS[key]).ok
   end
   -- For any other error, repeat the commands without pcall, so that the script fails with it.
