@@ -56,6 +56,9 @@ export class Election {
    * settles during its term, the candidate resigns, and the call settles likewise. A loss aborts
    * `term.signal`; the call then awaits the work, ignores its result, and campaigns again.
    *
+   * An outage can also fail a guarded commit while the term lasts. If the work throws that error,
+   * the call rejects with `unavailable`, so call it again in a loop, as docs/leader.md shows.
+   *
    * `signal` and `Client.close` end the campaign, and abort `term.signal` too. Unless the work then
    * returns, the call rejects with the signal's reason, or with `closed`.
    * @param value What `leader` shows, in at most 192 bytes. A space, a `%` and each byte outside

@@ -119,6 +119,7 @@ for (const [english, chinese] of [
   ["docs/node.md", "docs/zh-CN/node.md"],
   ["docs/addresses.md", "docs/zh-CN/addresses.md"],
   ["docs/flash-sales.md", "docs/zh-CN/flash-sales.md"],
+  ["docs/leader.md", "docs/zh-CN/leader.md"],
   ["docs/node-reference.md", "docs/zh-CN/node-reference.md"],
 ]) {
   test(`the code of ${chinese} differs only in its comments`, async () => {

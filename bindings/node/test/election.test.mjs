@@ -4,12 +4,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { Election, readerOf } from "tenure";
+import { Election, readerOf, TenureError } from "tenure";
 
+import { load, snippets } from "./support/manual.mjs";
 import { run } from "./support/programs.mjs";
 import { startProxy } from "./support/proxy.mjs";
 import { addressOf, connect, connectRival, server, uniqueKey } from "./support/servers.mjs";
-import { aborted, deferred, isPending, PATIENCE, rejection } from "./support/waits.mjs";
+import { aborted, deferred, isPending, PATIENCE, rejection, until } from "./support/waits.mjs";
 
 const never = () => assert.fail("the work has run");
 
@@ -148,4 +149,58 @@ test("bad input is refused", async (t) => {
   await assert.rejects(new Election(lock).run("x".repeat(193), never), { code: "invalid" });
   const withMinHold = new Election(client.lock("scheduler", { minHold: 1_000 }));
   await assert.rejects(withMinHold.run("here", never), { code: "invalid", message: /minHold/ });
+});
+
+test("a close inside a listener of the term's signal ends with the close that aborted it", async (t) => {
+  for (const force of [false, true]) {
+    const client = connect(t);
+    const closings = [];
+    await new Election(client.lock(uniqueKey()))
+      .run("here", ({ signal }) => {
+        signal.addEventListener("abort", () => closings.push(client.close()));
+        closings.push(client.close({ force }));
+      })
+      .catch((error) => assert.deepEqual([force, error.code], [true, "closed"]));
+    assert.equal(closings.length, 2);
+    await Promise.race(closings);
+    assert.equal(await isPending(Promise.all(closings)), false);
+  }
+});
+
+test("the manual's lasting leader begins a new term after an unknown commit", async (t) => {
+  const { keepLeading } = await load(snippets("docs/leader.md")[0]);
+  const warn = t.mock.method(console, "warn", () => {});
+  const election = new Election(connect(t).lock(uniqueKey()));
+  const terms = [];
+  function work(term) {
+    if (terms.push(term.fencingToken) === 1) {
+      throw new TenureError("unavailable", "the commit may have been applied");
+    }
+    return "served";
+  }
+  assert.equal(await keepLeading(election, "here", work, new AbortController().signal), "served");
+  assert.ok(terms[1] > terms[0]);
+  assert.equal(warn.mock.callCount(), 1);
+});
+
+test("the manual's lasting leader outlasts its wait, and ends for any other reason", async (t) => {
+  const { keepLeading } = await load(snippets("docs/leader.md")[0]);
+  const key = uniqueKey();
+  const client = connect(t);
+  const election = new Election(client.lock(key, { wait: 10 }));
+  const stopping = new AbortController();
+
+  const rival = await connectRival(t).lock(key).acquire();
+  const campaigns = t.mock.method(election, "run");
+  const standby = keepLeading(election, "here", never, stopping.signal);
+  await until(() => campaigns.mock.callCount() > 1);
+  stopping.abort();
+  await standby;
+  await rival.release();
+
+  const patient = new Election(client.lock(key));
+  const { signal } = new AbortController();
+  await assert.rejects(keepLeading(patient, "here", never, signal), /the work has run/);
+  await client.close();
+  await assert.rejects(keepLeading(patient, "here", never, signal), { code: "closed" });
 });
