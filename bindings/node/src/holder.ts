@@ -34,7 +34,11 @@ export abstract class Holder {
     this.#lease.ensureHeld();
   }
 
-  /** For how many milliseconds the lease is certain to last; `null` once it has ended. */
+  /**
+   * For how many milliseconds the lease remains valid; `null` once it has ended. Without a renewal,
+   * the loss is reported earlier, by 2 % of the TTL or 50 ms, whichever is more. `extend` fails from
+   * then on.
+   */
   validFor(): number | null {
     return this.#lease.loss() ? null : this.#lease.held.validFor();
   }

@@ -94,7 +94,10 @@ export abstract class BaseLock<G extends BaseGuard> {
     return guard as G;
   }
 
-  /** Makes one attempt. Gives `null` if another holder has the lock. */
+  /**
+   * Makes one attempt. Gives `null` if another holder has the lock. Check for that even with
+   * `await using`, which accepts `null` and would run its block without the lock.
+   */
   async tryAcquire(options?: never): Promise<G | null> {
     if ((options as unknown) !== undefined) {
       throw new TypeError("options: tryAcquire has none; use acquire({ wait }) to wait");
@@ -155,7 +158,10 @@ export class Lock extends BaseLock<Guard> {
     };
   }
 
-  /** Continues the lease that `Guard.detach` has left, in any process; `null` if it has ended. */
+  /**
+   * Continues the lease that `Guard.detach` has left, in any process. Gives `null` if it has ended;
+   * check for that even with `await using`.
+   */
   async resume(token: string): Promise<Guard | null> {
     return await this.grant(this.#native.resume(text("token", token)));
   }

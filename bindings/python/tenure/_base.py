@@ -88,7 +88,11 @@ class Hold:
         self._codec = codec
 
     def valid_for(self) -> float | None:
-        """For how many seconds the lease is certain to last; ``None`` once it is lost."""
+        """For how many seconds the lease remains valid; ``None`` once it is lost.
+
+        Without a renewal, the loss is reported earlier, by 2 % of the TTL or 50 ms, whichever is
+        more. ``extend`` fails from then on.
+        """
         return self._held.valid_for()
 
     def ensure_held(self) -> None:

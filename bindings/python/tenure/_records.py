@@ -108,8 +108,8 @@ class Skipped:
     """The answer of ``once`` if this client must not run the job. It is false.
 
     Attributes:
-        reason: ``done`` if the job has succeeded in this period, ``running`` if another
-            client holds its lock, and ``failed`` if it has no retries left.
+        reason: ``done`` if the job has succeeded in this period or a later one, ``running`` if
+            another client holds its lock, and ``failed`` if it has no retries left.
         holder: The label of the client that runs or ran it.
         run: The run that is done or has failed.
     """

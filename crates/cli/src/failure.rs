@@ -30,7 +30,7 @@ pub(crate) enum Skipped {
     Busy,
     /// The job has failed in this period.
     Failed,
-    /// The job has succeeded in this period.
+    /// The job has succeeded in this period, or in a later one.
     Done,
     /// The job is not due, because the server's clock was set back.
     NotDue,

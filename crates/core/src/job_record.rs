@@ -254,7 +254,7 @@ pub enum JobTurn {
         /// The number of this attempt, from 1.
         attempt: u32,
     },
-    /// The job already succeeded in this period.
+    /// The job already succeeded in this period, or in a later one.
     Done(JobRecord),
     /// The job failed in this period, or has not ended, and has no retries left.
     Failed(JobRecord),

@@ -133,8 +133,11 @@ impl LockGuard {
     /// The time is counted from just before the last successful request was sent, less the drift
     /// allowance. The clock keeps running while the machine is suspended. This call sends nothing.
     ///
-    /// It never reaches beyond [`LockOptions::max_hold`](crate::LockOptions::max_hold), not even after
-    /// an extension.
+    /// Unless a renewal arrives, the lease is lost before this time is over, by 2 % of the TTL or
+    /// 50 ms, whichever is more. From then on, [`extend`](Self::extend) fails.
+    ///
+    /// The time never reaches beyond [`LockOptions::max_hold`](crate::LockOptions::max_hold), not
+    /// even after an extension.
     ///
     /// After a wait, a lease with automatic renewal may begin with only two thirds of its validity,
     /// which is what it also has just before each renewal.

@@ -185,9 +185,9 @@ fn repetitions() -> [Arg; 2] {
 /// Additional notes in the long help.
 const NOTES: &str = "\
 Start the same command on every host, from cron for example. The first to come runs CMD, under
-the lock KEY, as tenure run does. The others exit: with 0 if CMD has succeeded in this period,
-and with 75 if it is still running, or if it has failed and may not run again. A host that cannot
-run CMD leaves the period to the others.
+the lock KEY, as tenure run does. The others exit: with 0 if CMD has succeeded in their period or
+a later one, and with 75 if it is still running, or if it has failed and may not run again. A host
+that cannot run CMD leaves the period to the others.
 
 --cron: give the expression of the crontab line. A call belongs to the latest scheduled time by
 the server's clock, or to the next if that is within --tolerance. A call that takes the next time

@@ -52,7 +52,8 @@ use crate::error::{AcquireError, ErrorKind, InspectError};
 pub enum Once<R = PeriodRun> {
     /// The job is due, and this client must run it.
     Due(R),
-    /// The job succeeded in this period.
+    /// The job succeeded in this period, or in a later one that began while the call waited. In that
+    /// case, the call's own period may have had no run.
     Done(PastRun),
     /// Another client holds the lock. It is running the job, possibly still for an earlier period.
     /// `None` if this client lost the lock before the job could begin.
