@@ -1,4 +1,4 @@
-//! Checks required documentation.
+//! Checks that required documentation exists, and that Markdown can render it.
 
 use super::{Finding, SourceFile};
 
@@ -34,9 +34,27 @@ pub(super) fn lua_without_header(source: &SourceFile) -> Vec<Finding> {
 
 const HEADER: [&str; 4] = ["KEYS", "ARGV", "Replies", "Atomic"];
 
+/// Bold text that ends with Chinese punctuation, and is followed by a letter. Markdown does not close
+/// it there, and shows the asterisks.
+pub(super) fn unclosed_bold(source: &SourceFile) -> Vec<Finding> {
+    if !source.is(&["md"]) {
+        return Vec::new();
+    }
+    let has_unclosed = |line: &str| {
+        let parts: Vec<&str> = line.split("**").skip(1).collect();
+        parts.chunks_exact(2).any(|pair| {
+            matches!(pair, [bold, next] if bold.ends_with(PUNCTUATION) && next.starts_with(char::is_alphanumeric))
+        })
+    };
+    let lines = (1..).zip(source.text.lines()).filter(|(_, line)| has_unclosed(line));
+    lines.map(|(at, _)| source.finding(at, "this bold text needs a space after it")).collect()
+}
+
+const PUNCTUATION: [char; 9] = ['。', '，', '：', '；', '！', '？', '、', '）', '”'];
+
 #[cfg(test)]
 mod tests {
-    use super::{lua_without_header, silent_about_cancellation};
+    use super::{lua_without_header, silent_about_cancellation, unclosed_bold};
     use crate::tidy::testing::{lines, source};
 
     #[test]
@@ -45,6 +63,12 @@ mod tests {
             /// Waits.\npub async fn b() {}\npub(crate) async fn c() {}\n";
         assert_eq!(lines(&silent_about_cancellation(&source("crates/tenure/src/a.rs", text))), [7]);
         assert!(silent_about_cancellation(&source("crates/cli/src/a.rs", text)).is_empty());
+    }
+
+    #[test]
+    fn bold_text_that_markdown_leaves_open_is_found() {
+        let text = "**甲。**乙\n**甲。** 乙\n甲。**乙**。丙\n**甲**，**乙：**丙\n**甲，**`b`\n";
+        assert_eq!(lines(&unclosed_bold(&source("docs/zh-CN/a.md", text))), [1, 4]);
     }
 
     #[test]
