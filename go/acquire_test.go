@@ -154,6 +154,22 @@ func TestAServerThatForgetsTheScriptsGetsThemAgain(t *testing.T) {
 	})
 }
 
+func TestAServerThatForgetsTheScriptsOfBatchesGetsThemAgain(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		u := w.userWithConnections(1)
+		w.ok(w.hold(u.lock).Release(w.Context()))
+		w.ok(w.admin.ScriptFlush(w.Context()).Err())
+
+		guards := make([]*Guard, 5)
+		w.together(u, len(guards), func(i int) { guards[i] = w.hold(w.numbered(u, i)) })
+		w.together(u, len(guards), func(i int) { w.ok(guards[i].Release(w.Context())) })
+
+		for _, s := range []*wire.Script{wire.AcquireBatchScript, wire.ReleaseBatchScript} {
+			w.check(u.count(s) == 2, "the hash and the text of a batch make %d commands", u.count(s))
+		}
+	})
+}
+
 // confirmingUser returns one whose waiters ask for provisional grants.
 func (w *world) confirmingUser() user {
 	return w.userWith(w.options, Options{TTL: ttl, ConfirmHandOver: true})

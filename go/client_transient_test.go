@@ -66,7 +66,6 @@ func (w *world) triesTogether(u user) (isBatch bool, _ error) {
 
 func (o outage) keepsBatches(refused string) {
 	u := o.userWithConnections(1)
-	o.ok(o.admin.ScriptLoad(o.Context(), wire.AcquireBatchScript.Text).Err())
 	o.during(refused, func() { o.triesTogether(u) })
 	isBatch, err := o.triesTogether(u)
 	o.ok(err)

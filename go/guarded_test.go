@@ -40,7 +40,6 @@ func (w *world) shopWith(options redis.UniversalOptions) shop {
 	s.rdb = redis.NewUniversalClient(&options)
 	w.Cleanup(func() { s.rdb.Close() })
 	w.ok(w.admin.Set(w.Context(), s.stock, 10, time.Hour).Err())
-	w.ok(w.admin.ScriptLoad(w.Context(), wire.GuardedScript.Text).Err())
 	return s
 }
 

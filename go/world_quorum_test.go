@@ -49,9 +49,7 @@ func startServer(t *testing.T) (socket string) {
 func (w *quorumWorld) openDatabase(socket string, database int) redis.UniversalClient {
 	admin := w.connect(redis.UniversalOptions{Addrs: []string{socket}, DB: database})
 	w.Cleanup(func() { admin.Close() })
-	for _, s := range []*wire.Script{wire.CheckedAcquire, wire.CheckedConfirm, wire.CheckedRenew, wire.ReleaseScript} {
-		w.ok(admin.ScriptLoad(w.Context(), s.Text).Err())
-	}
+	w.loadScripts(admin)
 	w.ok(admin.Set(w.Context(), wire.MarkerKey, openMarkerFor(database, admin.Info(w.Context()).Val()), 0).Err())
 	return admin
 }
