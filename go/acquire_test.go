@@ -113,6 +113,51 @@ func TestAnAttemptThatArrivesAfterTheReleaseTakesNothing(t *testing.T) {
 	})
 }
 
+func TestAnAttemptThatArrivesAfterItsCopyWasRefusedTakesNothing(t *testing.T) {
+	everywhere(t, func(w *world) {
+		rival := w.hold(w.user().lock)
+		u := w.user()
+		arrival := w.deadline(10 * time.Second)
+		u.set(first(wire.AcquireScript, func(command) verdict {
+			// The client resends the attempt on a new connection, while this copy is still under way.
+			u.cut()
+			<-arrival.Done()
+			return pass
+		}))
+		w.isBusy(u.lock)
+		w.ok(rival.Release(w.Context()))
+		<-arrival.Done()
+		w.isFree()
+	})
+}
+
+func TestAReleaseRemovesTheEntryOfAJoinThatArrivedAfterTheGrant(t *testing.T) {
+	everywhere(t, func(w *world) {
+		earlier := w.hold(w.user().lock)
+		u := w.subscribed(Options{TTL: ttl})
+		w.ok(earlier.Release(w.Context()))
+		arrival := w.deadline(6 * time.Second)
+		u.set(first(wire.AcquireScript, func(command) verdict {
+			<-arrival.Done()
+			return pass
+		}))
+		guard, err := u.lock.Acquire(w.deadline(5 * time.Second))
+		w.ok(err)
+		// The late join enters the queue only if its lock token no longer holds the lock.
+		w.expire(w.key)
+		rival := w.hold(w.user().lock)
+		<-arrival.Done()
+		awaitIdle()
+		w.check(len(w.entries()) == 1, "the late join has not entered the queue")
+
+		w.fails(guard.Release(w.Context()), ErrLost)
+
+		// An entry that remained would now get the lock, and block it for a TTL.
+		w.ok(rival.Release(w.Context()))
+		w.isFree()
+	})
+}
+
 func TestAReleaseWhoseReplyIsLostIsNoLossAndSparesTheNextHolder(t *testing.T) {
 	everywhere(t, func(w *world) {
 		u := w.user()

@@ -256,6 +256,19 @@ func TestACallerWithTimeDoesNotBackOff(t *testing.T) {
 	}
 }
 
+func TestCallersThatGiveUpInABackoffMakeRoomForTheNext(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		u := w.slowedUser()
+		paused := w.waitAll(w.deadline(100*time.Millisecond), u.lock, overload.Crowd)
+		// This caller has too much time to back off, but too little to be admitted early as a patient one.
+		next := w.wait(w.deadline(overload.LongWait/2), u.lock)
+		for _, waiter := range paused {
+			w.mentions((<-waiter).err, "the server is slow, so this call has sent nothing")
+		}
+		w.granted(next, 2*time.Second)
+	})
+}
+
 func TestCloseEndsABackoff(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		u := w.slowedUser()

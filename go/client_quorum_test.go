@@ -355,6 +355,46 @@ func TestALateGrantOrRepairDoesNotOutliveTheRelease(t *testing.T) {
 	}
 }
 
+func TestAReleaseWhoseRepliesAreLostIsNoLossAtAQuorum(t *testing.T) {
+	onQuorum(t, 3, func(w *quorumWorld) {
+		u := w.user()
+		guard := w.hold(u.lock)
+		w.hasKeyAt(0, 1, 2)
+		for _, n := range u.to {
+			n.set(first(wire.ReleaseScript, always(loseReply)))
+		}
+
+		// The second copy finds no key at any server.
+		w.ok(guard.Release(w.Context()))
+
+		w.isFree()
+		for server, n := range u.to {
+			copies := n.count(wire.ReleaseScript)
+			w.check(copies == 2, "server %d has got %d copies of the release", server, copies)
+		}
+	})
+}
+
+func TestAGrantThatComesTooLateDoesNotBlockTheNextAttemptAtAQuorum(t *testing.T) {
+	onQuorum(t, 3, func(w *quorumWorld) {
+		u := w.connectedUser()
+		for _, n := range u.to {
+			n.setLatency(time.Millisecond)
+		}
+		waiter := w.wait(w.Context(), u.lock)
+		w.hasKeyAt(0, 1, 2)
+		expired := w.value()
+
+		// The process is suspended while the votes are on their way. The keys remain, since they expire in real time.
+		w.suspended.Add(int64(ttl))
+
+		guard := w.granted(waiter, time.Second)
+		w.check(w.value() != expired, "the waiter has accepted the expired grant")
+		w.ok(guard.Release(w.Context()))
+		w.isFree()
+	})
+}
+
 func TestAFailedMinorityDelaysNoCallAndFillsNoMemory(t *testing.T) {
 	for _, state := range []string{"dead", "frozen"} {
 		t.Run(state, func(t *testing.T) {

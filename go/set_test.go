@@ -149,6 +149,37 @@ func TestASetThatLosesAKeyWhileItWaitsBeginsAgain(t *testing.T) {
 	})
 }
 
+// setThatExpiresAtItsLastGrant returns a set of a writer and a reader. The process is suspended once, during the
+// reader's attempt, for so long that only the writer's lease ends. No timer reports that loss.
+func (w *world) setThatExpiresAtItsLastGrant(keys []string) *LockSet {
+	u := w.user()
+	u.set(first(wire.ShareAcquireScript, func(command) verdict {
+		w.suspended.Add(int64(ttl))
+		return pass
+	}))
+	return SetOf(u.Lock(keys[0], Options{TTL: ttl}), u.Lock(keys[1], Options{TTL: time.Hour}).Reader())
+}
+
+func TestATryOfASetFailsIfALeaseEndsBeforeTheLastGrant(t *testing.T) {
+	everywhere(t, func(w *world) {
+		keys := w.setKeys(2)
+		_, err := w.setThatExpiresAtItsLastGrant(keys).TryAcquire(w.Context())
+		w.fails(err, ErrUnavailable)
+		w.mentions(err, keys[0])
+		w.areHeld(keys, "--")
+	})
+}
+
+func TestASetBeginsAgainIfALeaseEndsBeforeTheLastGrant(t *testing.T) {
+	everywhere(t, func(w *world) {
+		keys := w.setKeys(2)
+		guard, err := w.setThatExpiresAtItsLastGrant(keys).Acquire(w.deadline(time.Second))
+		w.ok(err)
+		w.ok(guard.Err())
+		w.areHeld(keys, "xx")
+	})
+}
+
 func TestTheWorkOfASetEndsWithAnyLease(t *testing.T) {
 	everywhere(t, func(w *world) {
 		keys := w.setKeys(3)
