@@ -18,6 +18,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
+	"testing"
 	"time"
 
 	"example.com/tenure/internal/wire"
@@ -354,7 +355,8 @@ func (r *relay) fetchMessages() ([]byte, error) {
 	}
 }
 
-// read appends one value.
+// read appends one value of RESP2 or RESP3. It leaves out attributes and bulk errors, with which no ordinary command
+// replies.
 func (f *frame) read(reader *bufio.Reader) error {
 	line, err := reader.ReadString('\n')
 	if err != nil {
@@ -362,17 +364,51 @@ func (f *frame) read(reader *bufio.Reader) error {
 	}
 	f.raw = append(f.raw, line...)
 	size, _ := strconv.Atoi(strings.TrimSpace(line[1:]))
-	if line[0] == '$' && size >= 0 {
-		word := make([]byte, size+2)
-		_, err = io.ReadFull(reader, word)
-		f.raw = append(f.raw, word...)
-		f.words = append(f.words, string(word[:size]))
+	switch line[0] {
+	case '$', '=': // a bulk string, a verbatim string
+		return f.readWord(reader, size)
+	case '*', '~', '>': // an array, a set, a push
+		return f.readValues(reader, size)
+	case '%': // a map
+		return f.readValues(reader, 2*size)
+	default:
+		return nil
 	}
-	if line[0] == '%' {
-		size *= 2
+}
+
+// readWord appends the bytes of a string. A negative size stands for nil in RESP2.
+func (f *frame) readWord(reader *bufio.Reader, size int) error {
+	if size < 0 {
+		return nil
 	}
-	for ; strings.Contains("*%>", line[:1]) && size > 0 && err == nil; size-- {
-		err = f.read(reader)
-	}
+	word := make([]byte, size+2)
+	_, err := io.ReadFull(reader, word)
+	f.raw = append(f.raw, word...)
+	f.words = append(f.words, string(word[:size]))
 	return err
+}
+
+func (f *frame) readValues(reader *bufio.Reader, count int) error {
+	for range count {
+		if err := f.read(reader); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// A user's own client speaks RESP3, and in some versions of go-redis a ClusterClient sends COMMAND by itself. If the
+// network cut such a reply short, the client would wait for the rest until its timeout.
+func TestTheNetworkCarriesWholeRepliesOfRESP3(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		rdb := w.shop().rdb
+
+		commands, err := rdb.Command(w.Context()).Result()
+		w.ok(err)
+		w.check(commands["get"].ReadOnly, "the set with the flags of GET has not arrived")
+
+		verbatim, err := rdb.Info(w.Context(), "server").Result()
+		w.ok(err)
+		w.mentions(verbatim, "run_id:")
+	})
 }
