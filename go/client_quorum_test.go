@@ -97,7 +97,7 @@ func TestAQuorumRefusesWhatItLacksBeforeAnyRequest(t *testing.T) {
 		guard := w.hold(u.lock)
 		set, err := u.LockAll([]string{"a", "b"}, Options{TTL: ttl}).TryAcquire(ctx)
 		w.ok(err)
-		rdb := redis.NewClient(&redis.Options{Addr: w.sockets[0], Dialer: u.to[0].dial, MaintNotificationsConfig: withoutLookup()})
+		rdb := redis.NewClient(&redis.Options{Addr: w.sockets[0], Dialer: u.to[0].dial})
 		defer rdb.Close()
 		before := u.requests()
 		write := func(p redis.Pipeliner) { p.Set(ctx, "stock", 1, 0) }

@@ -198,7 +198,6 @@ func TestOpenLikeSelectsTheDatabaseOfAClustersClient(t *testing.T) {
 				n := w.newNetwork()
 				options.Addrs = w.options.Addrs
 				options.Dialer = n.dial
-				options.MaintNotificationsConfig = withoutLookup()
 				model := redis.NewClusterClient(&options)
 				defer model.Close()
 				client, err := OpenLike(model)

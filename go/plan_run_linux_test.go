@@ -137,7 +137,7 @@ func (r *planRun) open(index int) *planClient {
 		path := newPlanPath(c, server)
 		c.paths = append(c.paths, path)
 		dial := func(ctx context.Context, _, _ string) (net.Conn, error) { return path.dial(ctx, "unix", server.socket) }
-		model := redis.NewClient(&redis.Options{Addr: server.socket, Dialer: dial, MaintNotificationsConfig: withoutLookup()})
+		model := redis.NewClient(&redis.Options{Addr: server.socket, Dialer: dial})
 		defer model.Close()
 		models = append(models, model)
 	}
