@@ -11,9 +11,9 @@ import (
 	"sync/atomic"
 
 	"github.com/redis/go-redis/v9"
-	"github.com/redis/go-redis/v9/maintnotifications"
 
 	"example.com/tenure/internal/clock"
+	"example.com/tenure/internal/connect"
 	"example.com/tenure/internal/transport"
 	"example.com/tenure/internal/wire"
 )
@@ -185,7 +185,7 @@ func (o ownConnections) send(ctx context.Context, call *wire.GuardedCall) (any, 
 var closedClient = sync.OnceValue(func() *redis.Client {
 	options := redis.Options{Network: "unix", Addr: "unused", Protocol: 2}
 	// Turn maintenance notifications off, or go-redis would look the address up in DNS.
-	options.MaintNotificationsConfig = &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
+	options.MaintNotificationsConfig = connect.NoMaintenanceNotifications()
 	rdb := redis.NewClient(&options)
 	_ = rdb.Close()
 	return rdb

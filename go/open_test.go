@@ -2,6 +2,7 @@ package tenure
 
 import (
 	"context"
+	"net"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -210,4 +211,22 @@ func TestOpenLikeSelectsTheDatabaseOfAClustersClient(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Some versions of go-redis look up the address of each new client, which can take 2 s.
+func TestAClientWithADialerMakesNoDNSQuery(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		n := w.newNetwork()
+		dial := func(ctx context.Context, kind, _ string) (net.Conn, error) { return n.dial(ctx, kind, serverAddress) }
+		before := dnsQueries.Load()
+
+		client, err := Open(redis.UniversalOptions{Addrs: []string{"redis.test:6379"}, Dialer: dial})
+		w.ok(err)
+		defer client.Close()
+		guard := w.hold(client.Lock(w.key, Options{TTL: ttl}))
+		w.ok(guard.Data().Commit(w.Context(), func(p redis.Pipeliner) { p.Incr(w.Context(), "{"+w.key+"}:sales") }))
+
+		queries := dnsQueries.Load() - before
+		w.check(queries == 0, "the client has made %d queries", queries)
+	})
 }

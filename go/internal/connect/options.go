@@ -72,8 +72,15 @@ func forLink(given *redis.Options, timeout time.Duration) redis.Options {
 	}
 	options.Protocol = 2
 	options.DisableIdentity = true
-	options.MaintNotificationsConfig = &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
+	options.MaintNotificationsConfig = NoMaintenanceNotifications()
 	return options
+}
+
+// NoMaintenanceNotifications returns the settings that turn go-redis's maintenance notifications off. They also name an
+// endpoint type. Before version 9.23, go-redis would otherwise choose one by a DNS lookup of the address, which blocks
+// [redis.NewClient] for up to 2 s.
+func NoMaintenanceNotifications() *maintnotifications.Config {
+	return &maintnotifications.Config{Mode: maintnotifications.ModeDisabled, EndpointType: maintnotifications.EndpointTypeNone}
 }
 
 // forSentinels returns the options with the sentinels' login and database 0, in place of the primary's.
