@@ -57,6 +57,8 @@ func (l *Link) Close() {
 	}
 	// Ignore the error, since nothing more can be done if closing fails.
 	_ = l.server.Close()
+	// Some versions of go-redis, such as 9.22, leave a socket open if its login has failed, as after [ErrReconnected].
+	l.HangUp()
 }
 
 // HangUp closes the socket itself. That interrupts a subscription that is still logging in, which Close does not.
