@@ -82,6 +82,8 @@ def test_a_handler_may_close_the_client_whose_close_calls_it(url, server, key):
         with pytest.raises(tenure.Busy):
             client.lock(key).acquire(wait=0)
         client.close()
+        # The log thread may have called the handler first, and its close may still be under way.
+        until(lambda: closed)
     finally:
         logging.getLogger("tenure").removeHandler(handler)
     assert closed == ["held by another client, without a TTL"]
