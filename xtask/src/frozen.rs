@@ -21,16 +21,24 @@ pub(crate) fn python(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
 }
 
 pub(crate) fn go(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
+    let tests_of = |release: &Path, selection: [&str; 2]| {
+        let mut tests = go_in_module_of(release)?;
+        tests.args(["test", "-count=1", "-vet=off", "-timeout=2m"]).args(selection);
+        tests.args(invocation.args).args(go_files(release));
+        Ok::<_, CommandFailure>(tests)
+    };
     let mut outcome = Ok(());
     for release in releases_with("api.go")? {
         println!("{}", release.display());
-        let mut test = go_in_module_of(&release)?;
-        test.args(["test", "-count=1", "-vet=off", "-timeout=2m"]).args(invocation.args);
-        let of_release = run_with_servers(test.args(go_files(&release)));
-        outcome = outcome.and(of_release);
+        outcome = outcome.and(run_with_servers(&tests_of(&release, ["-skip", ORDER_TEST])?));
     }
-    outcome
+    let order = tests_of(&root().join(FROZEN).join("a829bdd8"), ["-run", ORDER_TEST])?;
+    outcome.and(system::run_with_servers(&[], &order))
 }
+
+/// This test of a829bdd8 needs a server whose clock runs. A waiter that joins the queue late
+/// backdates its ticket by that delay, and so passes earlier waiters if the clock stands still.
+const ORDER_TEST: &str = "^TestWaitersGetGrowingFencingTokensInOrder$";
 
 /// Copies each program into the application that has the package, since Node.js looks for packages
 /// only above the importing file. In `node_modules`, no linter finds the copies.
