@@ -7,7 +7,7 @@ use super::{LOG, MOMENT, append, get, holder, is_data, setups};
 use crate::{LONG, in_each, lease::hold, ms, secs};
 
 /// The limit that the manual states.
-const PROMISED_CALLS: usize = 128;
+const PROMISED_CALLS: usize = 64;
 
 fn guards(world: &World, client: &Client, count: usize) -> Vec<LockGuard> {
     (0..count).map(|index| hold(world, &client.lock(format!("{{k}}{index}")).ttl(LONG))).collect()

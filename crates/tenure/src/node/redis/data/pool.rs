@@ -286,7 +286,7 @@ const MAX_CONNECTIONS: usize = 32;
 /// The most guarded calls that a client has at one server, in one batch or in several. Further calls
 /// wait in the queue. A server runs the calls that it has received before it reads anybody's next
 /// renewal, and this many usual ones take it a few milliseconds.
-const MAX_CALLS: usize = 128;
+const MAX_CALLS: usize = 64;
 
 /// How long an idle connection stays open. Load balancers silently drop one after four minutes or
 /// more.
