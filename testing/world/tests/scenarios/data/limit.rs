@@ -76,7 +76,8 @@ fn a_crowd_of_commits_that_wait_for_a_stalled_replica_delays_no_read() {
     replica.freeze();
 
     let commits: Vec<_> = guards.iter().map(|it| world.start(append(it.data(), "b"))).collect();
-    let read = world.start(timeout(3 * MOMENT, get(guard.data(), LOG)));
+    world.advance(MOMENT);
+    let read = world.start(timeout(MOMENT, get(guard.data(), LOG)));
 
     world.finish(read).unwrap().unwrap();
     replica.thaw();
