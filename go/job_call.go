@@ -79,7 +79,7 @@ func (c *jobCall) interruption(ctx context.Context, last error) error {
 
 // attempt returns JobRan if it holds the lock, and has recorded the start of a run.
 func (c *jobCall) attempt(ctx context.Context, wait time.Duration) (JobOutcome, error) {
-	due, err := c.turn(ctx)
+	due, err := c.readDueRun(ctx)
 	if err != nil {
 		return 0, err
 	}
@@ -108,8 +108,8 @@ func (c *jobCall) take(ctx context.Context, waits bool) (*Guard, error) {
 	return c.lock.take(ctx, intentOf(ctx, waits))
 }
 
-// turn reads the job's record, and returns the run that is due. That is nil if the record settles the call's period.
-func (c *jobCall) turn(ctx context.Context) (*job.Due, error) {
+// readDueRun reads the job's record, and returns the run that is due. That is nil if the record settles the call's period.
+func (c *jobCall) readDueRun(ctx context.Context) (*job.Due, error) {
 	l := c.lock
 	waited := time.Duration(clock.Now() - c.began)
 	result, err := l.client.primary.Do(ctx, wire.ReadRecord{Lock: l.key, Name: c.rules.RecordName()}, maxLimit)
@@ -127,7 +127,7 @@ func (c *jobCall) turn(ctx context.Context) (*job.Due, error) {
 		// The withdrawal may not have arrived, but this call knows that the job did not begin.
 		c.read.Record = c.withdrawal
 	}
-	due, err := c.rules.Turn(c.read.Record, c.called)
+	due, err := c.rules.DueRun(c.read.Record, c.called)
 	if err != nil {
 		return nil, l.failure(beginningJob, ErrInvalid, err)
 	}
@@ -145,7 +145,7 @@ func (c *jobCall) settled() JobOutcome {
 // begin decides under the lock whether the job is due, and records its start.
 func (c *jobCall) begin(ctx context.Context, guard *Guard) (JobOutcome, error) {
 	// Another client may have run the job since the first read.
-	due, err := c.turn(ctx)
+	due, err := c.readDueRun(ctx)
 	if err != nil {
 		return 0, err
 	}

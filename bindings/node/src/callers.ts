@@ -23,7 +23,7 @@ export class Callers {
   readonly #waits = new Set<() => void>();
   readonly #leases = new Set<Lease>();
   /** The number of pending calls of jobs. Each may still have a run to withdraw. */
-  #turns = 0;
+  #jobCalls = 0;
   #onLastEnd: (() => void) | undefined;
 
   ensureOpen(): void {
@@ -67,14 +67,14 @@ export class Callers {
    * Like `grant`, for a call that finds out whether a job is due. A close makes it report the job as
    * running instead of rejecting, since a scheduler's callback often has no handler for errors.
    */
-  async turn(
+  async dueRun(
     call: Call<DueRun | SkippedRun>,
     signal: AbortSignal | undefined,
   ): Promise<(DueRun & { lease: Lease }) | SkippedRun> {
     if (this.#isClosed || signal?.aborted) {
       await this.#refuse(signal);
     }
-    this.#turns += 1;
+    this.#jobCalls += 1;
     try {
       const outcome = await this.#wait(call, signal);
       if (!outcome || this.#isClosed || signal?.aborted) {
@@ -88,7 +88,7 @@ export class Callers {
       const found = valueOf(outcome);
       return found.held ? { ...found, lease: this.#track(found.held) } : found;
     } finally {
-      this.#turns -= 1;
+      this.#jobCalls -= 1;
       this.#noteEnd();
     }
   }
@@ -151,7 +151,7 @@ export class Callers {
 
   /** Lets a close go on if nothing needs the client any more. */
   #noteEnd(): void {
-    if (this.#leases.size === 0 && this.#turns === 0) {
+    if (this.#leases.size === 0 && this.#jobCalls === 0) {
       this.#onLastEnd?.();
     }
   }

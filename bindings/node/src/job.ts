@@ -84,11 +84,11 @@ export class Job {
     callback("work", work);
     refuseLazy(work);
     const signal = abortSignal("signal", onlyOptions(options, ["signal"]).signal);
-    const turn = await this.#callers.turn(this.#native.once(), signal);
-    if (!turn.held) {
-      return { outcome: turn.reason, holder: turn.holder };
+    const found = await this.#callers.dueRun(this.#native.once(), signal);
+    if (!found.held) {
+      return { outcome: found.reason, holder: found.holder };
     }
-    const { lease } = turn;
+    const { lease } = found;
     // The lease may have ended while the event loop was blocked.
     const early = lease.loss();
     if (early) {
@@ -97,7 +97,7 @@ export class Job {
     }
     let value: Awaited<T>;
     try {
-      value = await work(new JobRun(lease, this.#key, turn));
+      value = await work(new JobRun(lease, this.#key, found));
       refuseLazy(value);
     } catch (error) {
       const loss = lease.loss();

@@ -246,7 +246,7 @@ pub enum Recorded {
 /// Whether a job is due in a period.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_enums, reason = "every caller must face every answer")]
-pub enum JobTurn {
+pub enum JobDecision {
     /// The client should run the job.
     Due {
         /// The period that it runs for.
@@ -260,7 +260,7 @@ pub enum JobTurn {
     Failed(JobRecord),
 }
 
-impl JobTurn {
+impl JobDecision {
     /// Decides from the record of the last run whether the job is due in `period`. The decision is
     /// final only if the client holds the lock, since another client may run the job after the
     /// record was read.
@@ -374,19 +374,19 @@ mod tests {
                 JobRecord::started(FencingToken::MIN, period, attempt, HolderLabel::default());
             Some(JobRecord { state, ..started })
         };
-        let of = |last, retries| JobTurn::of(last, 2, retries);
+        let of = |last, retries| JobDecision::of(last, 2, retries);
         let took = Duration::ZERO;
         let done = JobState::Succeeded { took };
         let failed = JobState::Failed { took, code: None };
-        let due = |attempt| JobTurn::Due { period: 2, attempt };
+        let due = |attempt| JobDecision::Due { period: 2, attempt };
         assert_eq!(of(None, 0), due(1));
         assert_eq!(of(last(1, 3, done), 0), due(1));
-        assert!(matches!(of(last(2, 1, done), 9), JobTurn::Done(_)));
-        assert!(matches!(of(last(3, 1, done), 0), JobTurn::Done(_)), "by another clock");
+        assert!(matches!(of(last(2, 1, done), 9), JobDecision::Done(_)));
+        assert!(matches!(of(last(3, 1, done), 0), JobDecision::Done(_)), "by another clock");
         for state in [JobState::Started, failed] {
-            assert!(matches!(of(last(2, 1, state), 0), JobTurn::Failed(_)));
+            assert!(matches!(of(last(2, 1, state), 0), JobDecision::Failed(_)));
             assert_eq!(of(last(2, 1, state), 1), due(2));
-            assert!(matches!(of(last(2, 2, state), 1), JobTurn::Failed(_)));
+            assert!(matches!(of(last(2, 2, state), 1), JobDecision::Failed(_)));
         }
     }
 }

@@ -165,7 +165,7 @@ func (b *bench) checkOffSchedule(isWanted bool) {
 func (b *bench) call(at time.Time) (result string) {
 	var err error
 	b.called = at
-	b.due, err = b.rules.Turn(b.record, at)
+	b.due, err = b.rules.DueRun(b.record, at)
 	switch {
 	case err != nil:
 		return "refused"

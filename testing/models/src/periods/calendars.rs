@@ -9,7 +9,7 @@
 
 use std::time::Duration;
 
-use tenure_core::{FencingToken, HolderLabel, JobRecord, JobState, JobTurn, RecordedCalendar};
+use tenure_core::{FencingToken, HolderLabel, JobRecord, JobState, JobDecision, RecordedCalendar};
 
 use crate::{Kind, Limits, Report, Violation, print::digest, search::search_world, world::World};
 
@@ -103,9 +103,9 @@ impl Rule {
             return (!theirs.lasts_at(at.into())).then_some((scheduled, 1));
         }
         let small = |number: u64| u8::try_from(number).expect("a small number");
-        match JobTurn::of(last.map(|run| run.record()), scheduled.into(), RETRIES.into()) {
-            JobTurn::Due { period, attempt } => Some((small(period), small(attempt.into()))),
-            JobTurn::Done(_) | JobTurn::Failed(_) => None,
+        match JobDecision::of(last.map(|run| run.record()), scheduled.into(), RETRIES.into()) {
+            JobDecision::Due { period, attempt } => Some((small(period), small(attempt.into()))),
+            JobDecision::Done(_) | JobDecision::Failed(_) => None,
         }
     }
 

@@ -1,5 +1,5 @@
 //! Model checker for periodic jobs, with clients that decide by the real
-//! [`JobTurn`](tenure_core::JobTurn), a lock, and the record of the last run.
+//! [`JobDecision`](tenure_core::JobDecision), a lock, and the record of the last run.
 //!
 //! # What can happen
 //!

@@ -1,6 +1,6 @@
 //! The steps of the model.
 
-use tenure_core::JobTurn;
+use tenure_core::JobDecision;
 
 use super::state::{DueRun, JobPhase, PeriodsConfig, PeriodsFlaw, PeriodsState, RecordedRun};
 use crate::{Kind, Violation, world::World};
@@ -79,9 +79,9 @@ impl World for PeriodsModel {
 impl PeriodsModel {
     fn read(&self, state: &mut PeriodsState, who: u8, period: u8) {
         let last = state.record.map(RecordedRun::record);
-        let due = match JobTurn::of(last, period.into(), self.0.retries.into()) {
-            JobTurn::Due { period, attempt } => Some((period, attempt)),
-            JobTurn::Done(_) | JobTurn::Failed(_) => None,
+        let due = match JobDecision::of(last, period.into(), self.0.retries.into()) {
+            JobDecision::Due { period, attempt } => Some((period, attempt)),
+            JobDecision::Done(_) | JobDecision::Failed(_) => None,
         };
         let small = |number: u64| u8::try_from(number).expect("a small number");
         let due = due.map(|(period, attempt)| (small(period), small(attempt.into())));

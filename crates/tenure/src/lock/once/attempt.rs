@@ -74,11 +74,11 @@ impl Lock {
         wait: Wait,
     ) -> Result<Once, AcquireError> {
         let time = ServerTime::of(first);
-        let settled = match call.turn(first)? {
+        let settled = match call.decide(first)? {
             // A run that started but has no result may be dead or still running. Only the lock
             // shows which, so go on and try to acquire it.
             Break(Once::Failed(run)) if run.state == JobState::Started => None,
-            turn => turn.break_value(),
+            decision => decision.break_value(),
         };
         if let Some(settled) = settled {
             if first.is_missing_somewhere {
@@ -110,7 +110,7 @@ impl Lock {
     ) -> Result<ControlFlow<Once, Start>, AcquireError> {
         // Another client may have run the job since the first read.
         let read = self.read_for_run(call.name, Some(call.open_for(earlier))).await?;
-        let due = match call.turn(&read)? {
+        let due = match call.decide(&read)? {
             Continue(due) => due,
             Break(settled) => {
                 _ = self.write_again(guard, call, &read).await;

@@ -7,7 +7,7 @@ use std::{
 };
 
 use tenure_core::{
-    FencingToken, HolderLabel, JobRecord, JobState, JobTurn, LockKey, RecordName, RecordedCalendar,
+    FencingToken, HolderLabel, JobRecord, JobState, JobDecision, LockKey, RecordName, RecordedCalendar,
     Timestamp, Ttl,
 };
 
@@ -98,14 +98,14 @@ impl<'a> Call<'a> {
 
     /// Decides from a read of the job's record whether the job is due. Returns `Continue` with the
     /// run that is due, or `Break` with the result that the period already has.
-    pub(super) fn turn(&self, read: &RecordRead) -> Result<ControlFlow<Once, Due>, AcquireError> {
+    pub(super) fn decide(&self, read: &RecordRead) -> Result<ControlFlow<Once, Due>, AcquireError> {
         let last = self.last_of(read);
         if let Some(last) = last
             && let Some((theirs, other)) = self.period.other_schedule_of(last)
         {
-            return self.turn_after_other(last, theirs, other, read.wall_us);
+            return self.decide_after_other(last, theirs, other, read.wall_us);
         }
-        Ok(self.turn_in(self.number_by(self.period, last), last, read.wall_us))
+        Ok(self.decide_in(self.number_by(self.period, last), last, read.wall_us))
     }
 
     /// Returns the number of this call's period under `periods`. If there is a `last` run,
@@ -121,20 +121,20 @@ impl<'a> Call<'a> {
         }
     }
 
-    fn turn_in(
+    fn decide_in(
         &self,
         number: u64,
         last: Option<&JobRecord>,
         wall_us: u64,
     ) -> ControlFlow<Once, Due> {
-        match JobTurn::of(last.cloned(), number, self.period.retries) {
-            JobTurn::Due { period, attempt } => Continue(Due::new(period, attempt)),
-            JobTurn::Done(last) | JobTurn::Failed(last) if self.period.is_forced => {
+        match JobDecision::of(last.cloned(), number, self.period.retries) {
+            JobDecision::Due { period, attempt } => Continue(Due::new(period, attempt)),
+            JobDecision::Done(last) | JobDecision::Failed(last) if self.period.is_forced => {
                 let again = Due::new(last.period, last.attempt.saturating_add(1));
                 Continue(Due { overridden: result_of(&last), ..again })
             }
-            JobTurn::Done(last) => Break(Once::Done(self.past(last, wall_us))),
-            JobTurn::Failed(last) => Break(Once::Failed(self.past(last, wall_us))),
+            JobDecision::Done(last) => Break(Once::Done(self.past(last, wall_us))),
+            JobDecision::Failed(last) => Break(Once::Failed(self.past(last, wall_us))),
         }
     }
 
@@ -147,8 +147,8 @@ impl<'a> Call<'a> {
         }
     }
 
-    /// Like `turn`, for the case that the last run used a different schedule from this call's.
-    fn turn_after_other(
+    /// Like `decide`, for the case that the last run used a different schedule from this call's.
+    fn decide_after_other(
         &self,
         last: &JobRecord,
         theirs: &RecordedCalendar,
@@ -175,15 +175,15 @@ impl<'a> Call<'a> {
             let periods = self.period.by_schedule_of(last);
             let number =
                 periods.map_or(last.period, |periods| self.number_by(&periods, Some(last)));
-            let turn = self.turn_in(number, Some(last), wall_us);
-            return Ok(turn.map_continue(|due| self.keeping(due, last, theirs)));
+            let decision = self.decide_in(number, Some(last), wall_us);
+            return Ok(decision.map_continue(|due| self.keeping(due, last, theirs)));
         }
         // This call's scheduled time is not later than the last run's, and a run covers all times
         // up to its own, even those of another schedule. So treat the call as part of the last
         // run's period.
         if !is_forced && number <= last.period {
-            let turn = self.turn_in(last.period, Some(last), wall_us);
-            return Ok(turn.map_continue(|due| self.keeping(due, last, theirs)));
+            let decision = self.decide_in(last.period, Some(last), wall_us);
+            return Ok(decision.map_continue(|due| self.keeping(due, last, theirs)));
         }
         let mut first = Due::new(number, 1);
         if lasts {

@@ -50,7 +50,7 @@ impl Job {
         let record = self.stored.as_deref().map(|bytes| JobRecord::read(bytes).unwrap());
         let read = RecordRead { record, wall_us, is_missing_somewhere: false, doubt: None };
         let call = Call::new(&key, period, &name, wall_us);
-        let Ok(Continue(due)) = call.turn(&read) else { return };
+        let Ok(Continue(due)) = call.decide(&read) else { return };
         let token = FencingToken::new(wall_us).unwrap();
         let mut record = call.start(&due, token, HolderLabel::default());
         record.state = JobState::Succeeded { took: Duration::ZERO };

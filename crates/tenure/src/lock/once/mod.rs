@@ -160,7 +160,7 @@ impl Lock {
         longest: Duration,
     ) -> Result<Once, AcquireError> {
         let call = CallCount::of(self);
-        let answer = self.take_turn(period, longest).await;
+        let answer = self.call_job(period, longest).await;
         call.count(match &answer {
             Ok(Once::Due(_)) => Ending::Granted,
             Ok(Once::Done(_) | Once::Failed(_)) => Ending::Other,
@@ -170,7 +170,7 @@ impl Lock {
         answer
     }
 
-    async fn take_turn(&self, period: &Period, longest: Duration) -> Result<Once, AcquireError> {
+    async fn call_job(&self, period: &Period, longest: Duration) -> Result<Once, AcquireError> {
         let (key, name) = self.checked_job(period)?;
         let mut budget = WaitBudget::begin(Wait::Within(longest));
         let (first, called_us) = self.read_patiently(&name, &mut budget).await?;

@@ -118,7 +118,7 @@ fn has_retry_left(
     // After a withdrawn first attempt, `attempt` is 0.
     let has_begun = last.period == interval.number && last.attempt > 0;
     let has_withdrawn = last.state == WITHDRAWN && last.holder == *label;
-    has_begun && !has_withdrawn && matches!(call.turn(read), Ok(Continue(_)))
+    has_begun && !has_withdrawn && matches!(call.decide(read), Ok(Continue(_)))
 }
 
 /// The longest sleep before the servers' time is read again, so that a change of their clocks is

@@ -60,7 +60,7 @@ fn calendars_pass_the_cases_that_both_clients_share() {
 fn calls_pass_the_cases_that_both_clients_share() {
     let mut period = Period::named("unset");
     let mut record = None;
-    let mut turn = Turn::Refused;
+    let mut decision = Decision::Refused;
     check_lines("records.txt", |word, text| {
         match word {
             "case" => record = None,
@@ -80,10 +80,10 @@ fn calls_pass_the_cases_that_both_clients_share() {
             "unreadable" => return compare(&JobRecord::read(stored(text).as_bytes()), &None),
             "call" => {
                 let (at, expected) = text.split_once(" => ").unwrap();
-                turn = Turn::of(&period, record.clone(), time_us(at));
-                return compare(&turn.name(), &expected);
+                decision = Decision::of(&period, record.clone(), time_us(at));
+                return compare(&decision.name(), &expected);
             }
-            _ => return turn.check(word, text),
+            _ => return decision.check(word, text),
         }
         None
     });
@@ -91,20 +91,20 @@ fn calls_pass_the_cases_that_both_clients_share() {
 
 /// What a call that holds the lock has decided.
 #[derive(Debug)]
-enum Turn {
+enum Decision {
     Due { start: JobRecord, withdrawal: JobRecord, keep: Duration },
     Done(PastRun),
     Failed(PastRun),
     Refused,
 }
 
-impl Turn {
+impl Decision {
     fn of(period: &Period, record: Option<JobRecord>, wall_us: u64) -> Self {
         let key = LockKey::new("job").unwrap();
         let name = period.record_name().unwrap();
         let call = Call::new(&key, period, &name, wall_us);
         let read = RecordRead { record, wall_us, is_missing_somewhere: false, doubt: None };
-        match call.turn(&read) {
+        match call.decide(&read) {
             Ok(Continue(due)) => {
                 let fencing_token = FencingToken::new(900).unwrap();
                 let start = call.start(&due, fencing_token, HolderLabel::new("me").unwrap());
@@ -115,7 +115,7 @@ impl Turn {
             Ok(Break(Once::Done(run))) => Self::Done(run),
             Ok(Break(Once::Failed(run))) => Self::Failed(run),
             Err(AcquireError::OtherCalendar { .. }) => Self::Refused,
-            other => panic!("unexpected turn: {other:?}"),
+            other => panic!("unexpected decision: {other:?}"),
         }
     }
 

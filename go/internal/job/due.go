@@ -32,15 +32,15 @@ type Due struct {
 	overridden *wire.Record
 }
 
-// Turn returns the run that is due for a call that began at this time. It returns nil if the last run, which may be
+// DueRun returns the run that is due for a call that began at this time. It returns nil if the last run, which may be
 // nil, has settled the call's period, and an error if that run's schedule is another one and still in force.
 //
 // The decision is final only under the lock, since another client may run the job after the record was read.
-func (r Rules) Turn(last *wire.Record, called time.Time) (*Due, error) {
+func (r Rules) DueRun(last *wire.Record, called time.Time) (*Due, error) {
 	if last != nil && last.Schedule != nil && r.Calendar != nil && !means(r.Calendar, last.Schedule) {
-		return r.turnAfterOther(last, called)
+		return r.dueAfterOther(last, called)
 	}
-	due := r.turnIn(r.numberAfter(last, called), last)
+	due := r.dueIn(r.numberAfter(last, called), last)
 	if due != nil {
 		due.schedule = r.schedule(due.period)
 	}
@@ -74,9 +74,9 @@ func covers(run *wire.Record, scheduled time.Time) bool {
 	return !isNextTime
 }
 
-// turnIn returns the run that is due in the period with this number, without its schedule. A run in a later period
+// dueIn returns the run that is due in the period with this number, without its schedule. A run in a later period
 // counts as one in this period.
-func (r Rules) turnIn(number int64, last *wire.Record) *Due {
+func (r Rules) dueIn(number int64, last *wire.Record) *Due {
 	if last == nil || last.Period < number {
 		return &Due{Periods: r.Periods, period: number, attempt: 1}
 	}
@@ -91,8 +91,8 @@ func (r Rules) turnIn(number int64, last *wire.Record) *Due {
 	return again
 }
 
-// turnAfterOther is Turn for a last run that had another schedule.
-func (r Rules) turnAfterOther(last *wire.Record, called time.Time) (*Due, error) {
+// dueAfterOther is DueRun for a last run that had another schedule.
+func (r Rules) dueAfterOther(last *wire.Record, called time.Time) (*Due, error) {
 	theirs := last.Schedule
 	takesOver := slices.ContainsFunc(r.Former, func(former *calendar.Calendar) bool { return means(former, theirs) })
 	lasts := called.Before(theirs.Ends)
@@ -108,12 +108,12 @@ func (r Rules) turnAfterOther(last *wire.Record, called time.Time) (*Due, error)
 		if periods, isKnown := r.following(theirs); isKnown {
 			number = periods.numberAfter(last, called)
 		}
-		return r.turnByScheduleOf(last, number), nil
+		return r.dueByScheduleOf(last, number), nil
 	}
 	// A run covers all times up to its own, even those of another schedule.
 	number := r.at(called).number
 	if !r.IsForced && number <= last.Period {
-		return r.turnByScheduleOf(last, last.Period), nil
+		return r.dueByScheduleOf(last, last.Period), nil
 	}
 	due := &Due{Periods: r.Periods, period: number, attempt: 1, schedule: r.schedule(number)}
 	if lasts {
@@ -125,9 +125,9 @@ func (r Rules) turnAfterOther(last *wire.Record, called time.Time) (*Due, error)
 	return due, nil
 }
 
-// turnByScheduleOf is turnIn for a run that follows the schedule of the last one, instead of the call's own.
-func (r Rules) turnByScheduleOf(last *wire.Record, number int64) *Due {
-	due := r.turnIn(number, last)
+// dueByScheduleOf is dueIn for a run that follows the schedule of the last one, instead of the call's own.
+func (r Rules) dueByScheduleOf(last *wire.Record, number int64) *Due {
+	due := r.dueIn(number, last)
 	if due == nil {
 		return nil
 	}
