@@ -4,6 +4,7 @@ package tenure
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"time"
 
@@ -80,4 +81,24 @@ func TestCallersThatLeaveAStalledServerMakeNoRoomForAFlood(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestACallWhoseScriptIsMissingKeepsItsPlace(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		s := w.seller()
+		s.occupyPool()
+		w.pretend(answering("evalsha "+wire.GuardedScript.Hash, wire.Refusal("NOSCRIPT No matching script.")))
+		began := time.Now()
+		results := begin(slices.Repeat([]func() error{s.read}, 10*promisedDataCalls)...)
+		for _, result := range results[:promisedDataCalls/2] {
+			w.ok(<-result)
+		}
+		// Each call takes two further round trips, on one of the few connections.
+		limit := (3 + 2*promisedDataCalls/smallPool) * sharedLatency
+		w.check(time.Since(began) <= limit, "the first reads took %v", time.Since(began))
+		w.pretend(nil)
+		for _, result := range results[promisedDataCalls/2:] {
+			w.ok(<-result)
+		}
+	})
 }

@@ -30,6 +30,21 @@ type dataPool struct {
 	reads, commits sharedLane
 }
 
+// callSlot is one element of a pool's calls. It belongs to the caller, and also to a shared pipeline until that has ended.
+// So a call that is at the server counts even if its caller has left.
+type callSlot struct {
+	pool *dataPool
+	// otherOwners counts the owners beyond the first.
+	otherOwners atomic.Int32
+}
+
+// release gives up one owner's share, and frees the slot with the last.
+func (s *callSlot) release() {
+	if s.otherOwners.Add(-1) < 0 {
+		<-s.pool.calls
+	}
+}
+
 type dataConnection struct {
 	*connection
 	meter connect.Meter
@@ -59,16 +74,13 @@ func (n *node) sendData(ctx context.Context, attempt dataAttempt) (any, error) {
 	if err := pool.take(ctx, pool.calls); err != nil {
 		return nil, &Failure{Outcome: NotSent, Cause: err}
 	}
+	slot := &callSlot{pool: pool}
+	defer slot.release()
 	if lane := pool.laneOf(attempt.call); mayShare && n.isOpenForSharing(lane) {
-		if value, err := n.sendShared(ctx, lane, attempt.call); err != errCannotShare {
+		if value, err := n.sendShared(ctx, lane, attempt.call, slot); err != errCannotShare {
 			return value, err
 		}
-		// The call has given up its slot with the pipeline.
-		if err := pool.take(ctx, pool.calls); err != nil {
-			return nil, &Failure{Outcome: NotSent, Cause: err}
-		}
 	}
-	defer pool.endCalls(1)
 	return n.sendAlone(ctx, pool, attempt)
 }
 
@@ -103,13 +115,6 @@ func (p *dataPool) take(ctx context.Context, slots chan<- struct{}) error {
 		return connect.ErrReconnected
 	case <-ctx.Done():
 		return ctx.Err()
-	}
-}
-
-// endCalls frees this many slots in p.calls.
-func (p *dataPool) endCalls(count int) {
-	for range count {
-		<-p.calls
 	}
 }
 

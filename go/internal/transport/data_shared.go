@@ -33,11 +33,11 @@ type sharedLane struct {
 type sharedCall struct {
 	ctx     context.Context
 	command *redis.Cmd
+	slot    *callSlot
 	// grantCount is the script's first argument, which shows whether the command was written.
 	grantCount tracer
 	// isClaimed is set by the pipeline before it writes the command, or by the caller when it leaves, whichever comes
-	// first. So a call that was reported as not sent is never written. Whoever sets it must free the call's slot in
-	// pool.calls, so a call that is at the server keeps its slot even if its caller leaves.
+	// first. So a call that was reported as not sent is never written.
 	isClaimed atomic.Bool
 	// done is closed once the command has its reply or its error.
 	done chan struct{}
@@ -73,10 +73,11 @@ func (n *node) isOpenForSharing(lane *sharedLane) bool {
 	return connections >= min(len(pool.calls), cap(pool.inUse)) && !time.Now().Before(lane.pauseEnd)
 }
 
-// sendShared sends one copy of a guarded call in the lane's next pipeline, and takes over the caller's slot in
-// pool.calls. Its errors are those of [SendGuarded], and [errCannotShare].
-func (n *node) sendShared(ctx context.Context, lane *sharedLane, guarded *wire.GuardedCall) (any, error) {
-	call := &sharedCall{ctx: ctx, grantCount: tracer{value: uint64(guarded.GrantCount)}, done: make(chan struct{})}
+// sendShared sends one copy of a guarded call in the lane's next pipeline. Its errors are those of [SendGuarded], and
+// [errCannotShare].
+func (n *node) sendShared(ctx context.Context, lane *sharedLane, guarded *wire.GuardedCall, slot *callSlot) (any, error) {
+	slot.otherOwners.Add(1)
+	call := &sharedCall{ctx: ctx, slot: slot, grantCount: tracer{value: uint64(guarded.GrantCount)}, done: make(chan struct{})}
 	call.command = scriptCommand(ctx, "evalsha", wire.GuardedScript.HashWord, guarded.Keys, &call.grantCount, guarded.MoreArgs)
 	n.mu.Lock()
 	lane.queue = append(lane.queue, call)
@@ -89,9 +90,6 @@ func (n *node) sendShared(ctx context.Context, lane *sharedLane, guarded *wire.G
 	var cause error
 	select {
 	case <-call.done:
-		if call.claim() {
-			lane.pool.endCalls(1)
-		}
 		value, err := call.command.Result()
 		if errors.Is(err, connect.ErrOverLimit) && !guarded.IsCommit() {
 			return nil, errCannotShare
@@ -105,10 +103,6 @@ func (n *node) sendShared(ctx context.Context, lane *sharedLane, guarded *wire.G
 	if !call.claim() {
 		return nil, cause
 	}
-	lane.pool.endCalls(1)
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	lane.queue = slices.DeleteFunc(lane.queue, func(other *sharedCall) bool { return other == call })
 	return nil, &Failure{Outcome: NotSent, Cause: cause}
 }
 
@@ -138,10 +132,6 @@ func (n *node) serveShared(lane *sharedLane) {
 	// Yield once, so that other runnable callers can add their calls to this pipeline.
 	runtime.Gosched()
 	calls := n.takeShared(lane)
-	if len(calls) == 0 {
-		<-lane.pool.inUse
-		return
-	}
 	err := n.exchangeShared(lane.pool, calls)
 	if err == errCannotShare || errors.Is(err, connect.ErrOverLimit) {
 		n.mu.Lock()
@@ -154,6 +144,7 @@ func (n *node) serveShared(lane *sharedLane) {
 			call.command.SetVal(nil)
 			call.command.SetErr(err)
 		}
+		call.slot.release()
 		close(call.done)
 	}
 }
@@ -177,15 +168,11 @@ func (n *node) exchangeShared(pool *dataPool, calls []*sharedCall) error {
 	if err != nil {
 		return err
 	}
-	commands := make([]*redis.Cmd, 0, len(calls))
-	defer func() {
-		// Give the connection back first, so that the calls that get the slots find it.
-		n.giveBackData(pool, conn)
-		pool.endCalls(len(commands))
-	}()
+	defer n.giveBackData(pool, conn)
 	if !conn.seemsDirect() || conn.needsTexts() {
 		return errCannotShare
 	}
+	commands := make([]*redis.Cmd, 0, len(calls))
 	for _, call := range calls {
 		if call.claim() {
 			commands = append(commands, call.command)
