@@ -6,7 +6,7 @@ use tenure_world::{Client, Task, World, timeout};
 use super::{LOG, MOMENT, append, get, holder, is_data, setups};
 use crate::{LONG, in_each, lease::hold, ms, secs};
 
-/// The limit that the manual states.
+/// The limit that the manual states for a nearby server.
 const PROMISED_CALLS: usize = 64;
 
 fn guards(world: &World, client: &Client, count: usize) -> Vec<LockGuard> {
@@ -33,6 +33,40 @@ fn a_server_has_a_limited_number_of_guarded_calls_of_one_client() {
         assert!(reads.iter().all(Task::is_finished));
         assert!(reads.into_iter().all(|read| world.finish(read).unwrap() == "a"));
     });
+}
+
+#[test]
+fn a_distant_server_gets_more_calls_for_each_millisecond_of_the_round_trip() {
+    let world = World::new();
+    let server = world.server();
+    let alice = world.client("alice", &server.url());
+    alice.route_to(&server).delay_replies(ms(20));
+    let guard = hold(&world, &alice.lock("k").ttl(LONG));
+    world.finish(append(guard.data(), "a")).unwrap();
+    drop(server.take_received());
+
+    let reads: Vec<_> = (0..8_000).map(|_| world.start(get(guard.data(), LOG))).collect();
+
+    let mut most = 0;
+    while !reads.iter().all(Task::is_finished) {
+        world.advance(ms(20));
+        most = most.max(server.take_received().into_iter().filter(is_data).count());
+    }
+    assert_eq!(most, 20 * 32);
+}
+
+#[test]
+fn a_call_whose_script_is_missing_is_resent_ahead_of_the_queue() {
+    let world = World::new();
+    let server = world.server();
+    let (alice, guard) = holder(&world, &server.url(), LONG);
+    alice.route_to(&server).delay_replies(ms(10));
+    server.cmd(&["SCRIPT", "FLUSH"]);
+
+    let reads: Vec<_> =
+        (0..20 * PROMISED_CALLS).map(|_| world.start(get(guard.data(), LOG))).collect();
+
+    world.within(ms(50), "the first read is answered", || reads[0].is_finished());
 }
 
 #[test]

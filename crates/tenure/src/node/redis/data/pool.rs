@@ -36,10 +36,19 @@ pub(in crate::node::redis) struct DataPool {
     open_count: Cell<usize>,
     /// The requests of all batches that are under way, even if their callers have left.
     in_flight: Cell<usize>,
+    /// The limit of `in_flight`. Further requests wait in the queue.
+    max_in_flight: Cell<usize>,
     /// Incremented to replace all connections. One from an earlier generation closes after its
     /// batch.
     generation: Cell<u64>,
     aborted: Notify,
+}
+
+/// Where an attempt enters the queue.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::node::redis) enum Place {
+    First,
+    Last,
 }
 
 impl DataPool {
@@ -58,9 +67,17 @@ impl DataPool {
             is_opening: Cell::new(false),
             open_count: Cell::new(0),
             in_flight: Cell::new(0),
+            max_in_flight: Cell::new(CALLS_NEARBY),
             generation: Cell::new(0),
             aborted: Notify::new(),
         })
+    }
+
+    /// Adapts the limit on calls to the server's distance. `shortest` must not include a backlog,
+    /// or a busy server would get even more calls.
+    pub(in crate::node::redis) fn set_round_trip(&self, shortest: Duration) {
+        let millis = usize::try_from(shortest.as_millis()).unwrap_or(usize::MAX);
+        self.max_in_flight.set(millis.saturating_mul(CALLS_PER_MS).max(CALLS_NEARBY));
     }
 
     /// Queues an attempt, and waits for its reply. After `Err`, the request may have run. If the
@@ -69,6 +86,7 @@ impl DataPool {
         self: &Rc<Self>,
         mut attempt: DataAttempt,
         form: Form,
+        place: Place,
     ) -> Result<DataReply, NodeError> {
         // If a replica stalls, `WAIT` must not occupy the room that reads need.
         if self.is_half_full() {
@@ -77,13 +95,14 @@ impl DataPool {
         let deadline = attempt.deadline;
         let is_sent = Rc::new(Cell::new(false));
         let (caller, answer) = oneshot::channel();
-        self.enqueue(QueuedAttempt {
+        let queued = QueuedAttempt {
             attempt,
             caller,
             is_sent: Rc::clone(&is_sent),
             form,
             has_large_reply: false,
-        });
+        };
+        self.enqueue(queued, place);
         self.dispatch();
         let answer = match self.context.timers.within_limit(deadline, answer).await {
             Some(Ok(answer)) => answer,
@@ -109,18 +128,18 @@ impl DataPool {
         self.aborted.notify_waiters();
     }
 
-    /// Whether half of the connections are busy, or half of [`MAX_CALLS`] are sent or queued.
+    /// Whether half of the connections are busy, or half of the permitted calls are sent or queued.
     fn is_half_full(&self) -> bool {
         self.open_count.get() >= self.idle.borrow().len() + MAX_CONNECTIONS / 2
-            || self.in_flight.get() + self.queue.borrow().len() >= MAX_CALLS / 2
+            || self.in_flight.get() + self.queue.borrow().len() >= self.max_in_flight.get() / 2
     }
 
     /// Whether requests are queued, and the server may get another.
     fn has_work(&self) -> bool {
-        self.in_flight.get() < MAX_CALLS && !self.queue.borrow().is_empty()
+        self.in_flight.get() < self.max_in_flight.get() && !self.queue.borrow().is_empty()
     }
 
-    fn enqueue(&self, queued: QueuedAttempt) {
+    fn enqueue(&self, queued: QueuedAttempt, place: Place) {
         let mut queue = self.queue.borrow_mut();
         // Before the queue grows, drop the attempts whose callers gave up. Otherwise they would
         // fill the memory while the server is silent.
@@ -129,7 +148,10 @@ impl DataPool {
             let live = queue.len();
             queue.reserve(live);
         }
-        queue.push_back(queued);
+        match place {
+            Place::First => queue.push_front(queued),
+            Place::Last => queue.push_back(queued),
+        }
     }
 
     /// Finds a connection for the queue's next batch.
@@ -213,7 +235,7 @@ impl DataPool {
                 let was_alone = batch.len() == 1;
                 for (queued, reply) in batch.into_iter().zip(replies) {
                     if let Some(again) = queued.settle(reply, was_alone) {
-                        self.enqueue(again);
+                        self.enqueue(again, Place::Last);
                     }
                 }
                 true
@@ -233,7 +255,8 @@ impl DataPool {
         let mut queue = self.queue.borrow_mut();
         let mut batch: Vec<QueuedAttempt> = Vec::new();
         let now = clock::now();
-        while self.in_flight.get() + batch.len() < MAX_CALLS
+        let room = self.max_in_flight.get().saturating_sub(self.in_flight.get());
+        while batch.len() < room.min(MAX_BATCH)
             && let Some(next) = queue.pop_front()
         {
             if next.caller.is_closed() || now >= next.attempt.send_by {
@@ -283,10 +306,17 @@ impl DataPool {
 /// server, keep many busy.
 const MAX_CONNECTIONS: usize = 32;
 
-/// The most guarded calls that a client has at one server, in one batch or in several. Further calls
-/// wait in the queue. A server runs the calls that it has received before it reads anybody's next
-/// renewal, and this many usual ones take it a few milliseconds.
-const MAX_CALLS: usize = 64;
+/// The most requests in a batch. The server runs this many scripts in a few milliseconds.
+const MAX_BATCH: usize = 128;
+
+/// The most guarded calls that a client has at a nearby server, in one batch or in several. A server
+/// runs the calls that it has received before it reads anybody's next renewal. Even if each takes
+/// 8 ms, this many leave others time to renew a lease of a few seconds.
+const CALLS_NEARBY: usize = 64;
+
+/// The most guarded calls for each millisecond of a longer round trip. That allows 32 000 calls a
+/// second at any distance, about as many as a server can run.
+const CALLS_PER_MS: usize = 32;
 
 /// How long an idle connection stays open. Load balancers silently drop one after four minutes or
 /// more.

@@ -220,7 +220,7 @@ fn put_number(out: &mut BytesMut, number: impl itoa::Integer) {
 const FRAMING: usize = 16;
 
 /// The size limit of a request or a reply that shares a batch. Most values are smaller, and a full
-/// batch has 512 KiB.
+/// batch has 1 MiB.
 const MAX_IN_BATCH: usize = 8 * 1_024;
 
 #[cfg(test)]

@@ -71,6 +71,11 @@ impl Link {
         self.state.rtt.smoothed
     }
 
+    /// The round-trip time without any backlog at the server, or zero before the first answer.
+    pub(in crate::node::redis) fn min_round_trip(&self) -> Duration {
+        self.state.rtt.min().unwrap_or_default()
+    }
+
     /// Returns how far the server is behind, and when `key` was last found free. `resumed` is when
     /// this process last resumed after being frozen. Waiting before then is not counted, since the
     /// answer may have arrived unread.

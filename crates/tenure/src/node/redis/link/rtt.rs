@@ -30,11 +30,14 @@ impl Rtt {
         *current = Some(current.map_or(sample, |min| min.min(sample)));
     }
 
-    /// Returns by how much `took` exceeds the smallest recent RTT, which stands for a server
-    /// without a backlog.
+    /// The smallest recent RTT, which stands for a server without a backlog.
+    pub(super) fn min(&self) -> Option<Duration> {
+        self.minimums.into_iter().flatten().min()
+    }
+
+    /// Returns by how much `took` exceeds the smallest recent RTT.
     pub(super) fn delay_of(&self, took: Duration) -> Duration {
-        let min = self.minimums.into_iter().flatten().min();
-        min.map_or(Duration::ZERO, |min| took.saturating_sub(min))
+        self.min().map_or(Duration::ZERO, |min| took.saturating_sub(min))
     }
 }
 

@@ -9,10 +9,10 @@ use crate::{
     clock,
     error::NodeError,
     node::redis::{
-        data::{DataAttempt, DataReply},
+        data::{DataAttempt, DataReply, Place},
         fault,
         handle::LinkHandle,
-        link::{Form, LinkCommand},
+        link::{Form, Link, LinkCommand},
     },
 };
 
@@ -73,8 +73,10 @@ async fn send(link: &LinkHandle, attempt: DataAttempt) -> Result<DataReply, Node
     if attempt.needs_new_connection {
         link.data.replace_connections();
     }
+    link.data.set_round_trip(link.read(Link::min_round_trip));
+    let mut place = Place::Last;
     if link.read(|link| link.facts().refused_form()) != Some(Form::Sha1) {
-        let error_text = match link.data.send(attempt.clone(), Form::Sha1).await {
+        let error_text = match link.data.send(attempt.clone(), Form::Sha1, place).await {
             Ok(DataReply::Failed { error_text, .. }) if fault::lacks_script(&error_text) => {
                 error_text
             }
@@ -83,6 +85,8 @@ async fn send(link: &LinkHandle, attempt: DataAttempt) -> Result<DataReply, Node
         if fault::refuses(&error_text, "evalsha") {
             link.command(LinkCommand::AvoidSha1(clock::now(), error_text));
         }
+        // Until the server has the text, it refuses every call that is sent before this one.
+        place = Place::First;
     }
-    link.data.send(attempt, Form::Text).await
+    link.data.send(attempt, Form::Text, place).await
 }
