@@ -33,7 +33,8 @@ pub(crate) fn go(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
         outcome = outcome.and(run_with_servers(&tests_of(&release, ["-skip", ORDER_TEST])?));
     }
     let order = tests_of(&root().join(FROZEN).join("a829bdd8"), ["-run", ORDER_TEST])?;
-    outcome.and(system::run_with_servers(&[], &order))
+    let of_order = system::run_with_servers(&[], &order);
+    outcome.and(of_order)
 }
 
 /// This test of a829bdd8 needs a server whose clock runs. A waiter that joins the queue late
