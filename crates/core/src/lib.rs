@@ -61,7 +61,7 @@ pub use fence::{
 };
 pub use holder::{Held, Holder, HolderLabel, LabelError, TtlLeft};
 pub use inspection::{Inspection, ShareHolder, Shares, Source, Waiter};
-pub use job_record::{JobRecord, JobState, JobDecision, RecordName, Recorded, RecordedCalendar};
+pub use job_record::{JobDecision, JobRecord, JobState, RecordName, Recorded, RecordedCalendar};
 pub use key::{KeyError, LockKey, RESERVED_SUFFIXES};
 pub use key_pattern::KeyPattern;
 pub use lease::{LeaseSettings, LeaseState};

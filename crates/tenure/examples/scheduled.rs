@@ -13,7 +13,6 @@ use std::error::Error;
 
 use tenure::{
     Client,
-    error::AcquireError,
     job::{Calendar, Period},
 };
 use tokio::task::JoinSet;
@@ -35,7 +34,7 @@ async fn main() -> Result<()> {
     replicas.join_next().await.ok_or("there is no replica")??
 }
 
-/// What each replica runs. It returns only for a fault that somebody must repair.
+/// What each replica runs, until its client is closed.
 pub(crate) async fn replica(
     client: Client,
     calendar: Calendar,
@@ -44,18 +43,19 @@ pub(crate) async fn replica(
     let lock = client.lock("example:report");
     // If a replica dies during the job, another one takes over.
     let period = Period::cron(calendar.clone()).retries(1);
-    loop {
-        let run = match lock.next_run(&period).await {
-            // While a release changes the calendar, old and new replicas disagree.
-            Err(error @ AcquireError::OtherCalendar { .. }) => {
+    let mut runs = lock.scheduled_runs(&period)?;
+    while let Some(run) = runs.next().await {
+        let run = match run {
+            Ok(run) => run,
+            Err(error) => {
                 println!("{error}");
                 continue;
             }
-            run => run?,
         };
         send_report(calendar.format(run.scheduled().ok_or("no scheduled time")?));
         if let Err(error) = run.succeed().await {
             println!("the report may be sent again: {error}");
         }
     }
+    Ok(())
 }

@@ -33,6 +33,15 @@ impl Lock {
         Ok(block_on(self.0.once_within(period, longest))?.map(PeriodRun))
     }
 
+    /// See [`crate::Lock::scheduled_runs`].
+    ///
+    /// # Errors
+    ///
+    /// Those of the async method.
+    pub fn scheduled_runs(&self, period: &Period) -> Result<ScheduledRuns, AcquireError> {
+        self.0.scheduled_runs(period).map(ScheduledRuns)
+    }
+
     /// See [`crate::Lock::next_run`].
     ///
     /// # Errors
@@ -142,5 +151,42 @@ impl PeriodRun {
     /// Those of the async method.
     pub fn withdraw(self) -> Result<(), ReleaseError> {
         block_on(self.0.withdraw())
+    }
+}
+
+/// The runs that one instance gets of a job: see [`crate::job::ScheduledRuns`]. The iterator blocks
+/// until the next one, and ends once the client is closed.
+///
+/// ```no_run
+/// # fn send_report() {}
+/// # fn example(lock: &tenure::blocking::Lock, daily: &tenure::job::Period) -> Result<(), tenure::AcquireError> {
+/// for run in lock.scheduled_runs(daily)? {
+///     match run {
+///         Ok(run) => {
+///             send_report();
+///             run.succeed().unwrap_or_else(|error| eprintln!("{error}"));
+///         }
+///         Err(error) => eprintln!("{error}"),
+///     }
+/// }
+/// # Ok(())
+/// # }
+/// ```
+#[must_use = "the job runs only while the iterator is advanced"]
+#[derive(Debug)]
+pub struct ScheduledRuns(lock::ScheduledRuns);
+
+impl ScheduledRuns {
+    /// See [`crate::job::ScheduledRuns::catch_up`].
+    pub fn catch_up(self, longest: Duration) -> Self {
+        Self(self.0.catch_up(longest))
+    }
+}
+
+impl Iterator for ScheduledRuns {
+    type Item = Result<PeriodRun, AcquireError>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        block_on(self.0.next()).map(|run| run.map(PeriodRun))
     }
 }

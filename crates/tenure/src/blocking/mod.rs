@@ -47,7 +47,7 @@ pub use thread_owner::{ThreadGuard, ThreadOwner};
 #[doc(hidden)]
 pub use {
     crate::lock::{Leader, Renewal},
-    job::PeriodRun,
+    job::{PeriodRun, ScheduledRuns},
     list::Listing,
 };
 

@@ -36,7 +36,7 @@ use self::{call_count::CallCount, mode::Mode};
 pub use self::{
     election::Election,
     observer::{Leader, Observer},
-    once::{Once, PastRun, PeriodRun},
+    once::{Once, PastRun, PeriodRun, ScheduledRuns},
     options::{LockOptions, Renewal},
     owner::{Owner, ReentrantGuard, ReentrantSetGuard},
     period::Period,

@@ -83,8 +83,26 @@ fn a_replica_of_the_example_sends_the_report_and_waits_again() {
     let done = connect(&server.url()).lock("example:report");
     assert!(matches!(done.once_within(&Period::cron(mornings()), LIMIT), Ok(Once::Done(_))));
     smol::block_on(client.close()).unwrap();
-    assert!(end.recv_timeout(LIMIT).unwrap().is_err());
+    end.recv_timeout(LIMIT).unwrap().unwrap();
     assert_eq!(reports.iter().count(), 0);
+}
+
+#[test]
+fn a_blocking_loop_catches_up_as_far_as_it_is_told_and_ends_with_its_client() {
+    let server = server_at(saturday());
+    let period = Period::cron(mornings());
+    due(&job(&server), &period).succeed().unwrap();
+    set_clock(&server, sunday() + secs(3_600));
+    let client = connect(&server.url());
+    let runs = client.lock("job").ttl(LONG).scheduled_runs(&period).unwrap();
+    let mut runs = runs.catch_up(secs(3_601));
+
+    let run = runs.next().unwrap().unwrap();
+    assert_eq!(run.scheduled(), Some(sunday()));
+    run.succeed().unwrap();
+
+    client.close().unwrap();
+    assert!(runs.next().is_none());
 }
 
 #[test]

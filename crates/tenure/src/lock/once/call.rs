@@ -7,8 +7,8 @@ use std::{
 };
 
 use tenure_core::{
-    FencingToken, HolderLabel, JobRecord, JobState, JobDecision, LockKey, RecordName, RecordedCalendar,
-    Timestamp, Ttl,
+    FencingToken, HolderLabel, JobDecision, JobRecord, JobState, LockKey, RecordName,
+    RecordedCalendar, Timestamp, Ttl,
 };
 
 use super::{Once, PastRun};

@@ -5,12 +5,13 @@ mod call;
 #[cfg(test)]
 #[cfg(feature = "cron")]
 mod change_tests;
-mod next_run;
+mod loop_position;
 mod past_run;
 mod records;
 mod run;
 #[cfg(feature = "cron")]
 mod schedule;
+mod scheduled_runs;
 #[cfg(test)]
 #[cfg(feature = "cron")]
 mod shared_tests;
@@ -22,7 +23,7 @@ use tenure_core::{Holder, LockKey, RecordName, Wait};
 use self::call::Call;
 #[cfg(feature = "cron")]
 pub use self::schedule::Schedule;
-pub use self::{past_run::PastRun, run::PeriodRun};
+pub use self::{past_run::PastRun, run::PeriodRun, scheduled_runs::ScheduledRuns};
 use super::{
     Lock,
     call_count::{CallCount, Ending},

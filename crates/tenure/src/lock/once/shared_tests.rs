@@ -1,4 +1,4 @@
-//! Runs the cases for calendars and records that Go runs too. `testing/jobs/README.md` explains
+//! Runs the cases for calendars, records and loops that Go runs too. `testing/jobs/README.md` explains
 //! their lines.
 
 use std::{
@@ -13,6 +13,7 @@ use tenure_core::{FencingToken, HolderLabel, JobRecord, LockKey, RecordedCalenda
 use super::{
     Once, PastRun,
     call::{Call, withdrawn},
+    loop_position::LoopPosition,
 };
 use crate::{
     Calendar, Period,
@@ -65,14 +66,9 @@ fn calls_pass_the_cases_that_both_clients_share() {
         match word {
             "case" => record = None,
             "record" => record = Some(JobRecord::read(stored(text).as_bytes()).unwrap()),
-            "cron" => period = Period::cron(calendar(text).unwrap()),
-            "every" => period = Period::every(seconds(text)),
-            "name" => period = Period::named(text),
-            "retries" => period = period.clone().retries(text.parse().unwrap()),
-            "force" => period = period.clone().force(),
-            "tolerance" => period = period.clone().tolerance(seconds(text)),
-            "keep" => period = period.clone().keep(seconds(text)),
-            "was" => period = period.clone().was(calendar(text).unwrap()),
+            "cron" | "every" | "name" | "retries" | "force" | "tolerance" | "keep" | "was" => {
+                period = changed_period(&period, word, text);
+            }
             "stored as" => {
                 let name = period.record_name().unwrap();
                 return compare(&format!("{name:?}"), &format!("RecordName({text:?})"));
@@ -89,6 +85,68 @@ fn calls_pass_the_cases_that_both_clients_share() {
     });
 }
 
+#[test]
+fn loops_pass_the_cases_that_both_clients_share() {
+    let key = LockKey::new("job").unwrap();
+    let new_position =
+        || LoopPosition::new(Duration::from_secs(600), HolderLabel::new("me").unwrap());
+    let mut period = Period::named("unset");
+    let mut record = None;
+    let mut position = new_position();
+    let mut began_us = 0;
+    let mut read_us = 0;
+    check_lines("loops.txt", |word, text| {
+        match word {
+            "case" => record = None,
+            "record" => record = Some(JobRecord::read(stored(text).as_bytes()).unwrap()),
+            "begins" => {
+                position = new_position();
+                began_us = time_us(text);
+            }
+            "catch-up" => position.catch_up = seconds(text),
+            "settled" => position.pass(read_us),
+            "read" => {
+                let (at, expected) = text.split_once(" => ").unwrap();
+                let (verb, time) = expected.rsplit_once(' ').unwrap();
+                read_us = time_us(at);
+                let (latest, next) = period.intervals_around(read_us).unwrap();
+                let name = period.record_name().unwrap();
+                let call = Call::new(&key, &period, &name, latest.scheduled_us);
+                let read = read_of(record.clone(), read_us);
+                let found = if position.should_try(&call, &read, latest, began_us) {
+                    ("tries", latest.scheduled_us)
+                } else {
+                    position.pass(read_us);
+                    ("waits for", next.scheduled_us)
+                };
+                return compare(&found, &(verb, time_us(time)));
+            }
+            _ => period = changed_period(&period, word, text),
+        }
+        None
+    });
+}
+
+/// Applies a line that sets the period, or one of its options.
+fn changed_period(period: &Period, word: &str, text: &str) -> Period {
+    let period = period.clone();
+    match word {
+        "cron" => Period::cron(calendar(text).unwrap()),
+        "every" => Period::every(seconds(text)),
+        "name" => Period::named(text),
+        "retries" => period.retries(text.parse().unwrap()),
+        "force" => period.force(),
+        "tolerance" => period.tolerance(seconds(text)),
+        "keep" => period.keep(seconds(text)),
+        "was" => period.was(calendar(text).unwrap()),
+        _ => panic!("unknown word: {word}"),
+    }
+}
+
+const fn read_of(record: Option<JobRecord>, wall_us: u64) -> RecordRead {
+    RecordRead { record, wall_us, is_missing_somewhere: false, doubt: None }
+}
+
 /// What a call that holds the lock has decided.
 #[derive(Debug)]
 enum Decision {
@@ -103,7 +161,7 @@ impl Decision {
         let key = LockKey::new("job").unwrap();
         let name = period.record_name().unwrap();
         let call = Call::new(&key, period, &name, wall_us);
-        let read = RecordRead { record, wall_us, is_missing_somewhere: false, doubt: None };
+        let read = read_of(record, wall_us);
         match call.decide(&read) {
             Ok(Continue(due)) => {
                 let fencing_token = FencingToken::new(900).unwrap();

@@ -174,14 +174,17 @@ impl Period {
         }
     }
 
-    /// Refuses a period whose scheduled times a caller cannot wait for.
-    pub(super) fn require_scheduled(&self) -> Result<(), ConfigError> {
+    /// Like `check`, but also refuses a period whose scheduled times a caller cannot wait for. It is
+    /// public for the bindings, which check a job when it is created.
+    #[doc(hidden)]
+    pub fn check_scheduled(&self) -> Result<(), ConfigError> {
+        self.check()?;
         if matches!(self.which, Which::Named { .. }) {
             let bound = "only periods by a schedule or of a length have a next run";
             return Err(ConfigError::setting("the period", "named", bound));
         }
         if self.is_forced {
-            let bound = "each replica would run the job, so force a run with `once`";
+            let bound = "each instance would run the job, so force a run with `once`";
             return Err(ConfigError::setting("the period", "forced", bound));
         }
         Ok(())

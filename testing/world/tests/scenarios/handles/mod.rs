@@ -9,5 +9,6 @@ mod jobs;
 mod next_run;
 mod options;
 mod owners;
+mod scheduled_runs;
 mod sets;
 mod unreceived_runs;

@@ -151,6 +151,9 @@ dropped!(once_with_a_minimum_hold, everywhere, |stage| [
 dropped!(next_run, everywhere, |stage| [
     () = stage.world.advance(SHORTLY_BEFORE_A_SECOND), lock = stage.lock()
 ] lock.next_run(&Period::every(secs(1))));
+dropped!(next_scheduled_run, everywhere, |stage| [
+    () = stage.world.advance(SHORTLY_BEFORE_A_SECOND), lock = stage.lock()
+] async { lock.scheduled_runs(&Period::every(secs(1))).unwrap().next().await });
 dropped!(succeed, everywhere, |stage| [run = begin_job(stage, &stage.lock())] run.succeed());
 dropped!(fail, everywhere, |stage| [run = begin_job(stage, &stage.lock())] run.fail(None));
 dropped!(withdraw, everywhere, |stage| [run = begin_job(stage, &stage.lock())] run.withdraw());
