@@ -170,6 +170,15 @@ func (c *Client) sleep(span time.Duration) bool {
 	}
 }
 
+// pause waits for span, or until ctx ends or the client begins to close.
+func (c *Client) pause(ctx context.Context, span time.Duration) {
+	select {
+	case <-time.After(span):
+	case <-ctx.Done():
+	case <-c.closing.Done():
+	}
+}
+
 func (c *Client) remember(guard *Guard) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

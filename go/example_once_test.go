@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"os/signal"
+	"syscall"
 	"time"
 
 	"example.com/tenure"
@@ -33,4 +35,25 @@ func ExampleLock_Once() {
 	// attempt 1
 	// ran <nil>
 	// done <nil>
+}
+
+// Each instance of a service makes this call, and one of them sends the report each night.
+func ExampleLock_RunScheduled() {
+	client, err := tenure.OpenURL("redis://127.0.0.1:6379")
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close()
+	stopping, cancel := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	defer cancel()
+
+	lock := client.Lock("nightly-report", tenure.Options{MaxHold: time.Hour, Class: "job"})
+	period := tenure.Period{Cron: "0 3 * * *", Zone: "UTC", Retries: 1}
+	err = lock.RunScheduled(stopping, period, 10*time.Minute, func(_ context.Context, run *tenure.JobRun) error {
+		fmt.Println("sending the report for", run.Scheduled)
+		return nil
+	})
+	if err != nil {
+		log.Print(err)
+	}
 }

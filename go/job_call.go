@@ -13,7 +13,8 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-// jobCall is one call of [Lock.Once], which may span several attempts at the lock.
+// jobCall is one call of [Lock.Once], or one scheduled time of [Lock.RunScheduled]. It may span several attempts at
+// the lock.
 type jobCall struct {
 	lock  *Lock
 	rules job.Rules
@@ -43,23 +44,21 @@ func (c *jobCall) settle(ctx context.Context, wait time.Duration) (JobOutcome, e
 		// the lock is still held, as during a MinHold.
 		left := max(0, clock.Until(end))
 		outcome, err := c.attempt(ctx, left)
-		isOutage := errors.Is(err, ErrUnavailable) && !wire.IsPermanent(err)
-		if outcome != JobRunning && !isOutage {
+		if outcome != JobRunning && !isOutage(err) {
 			return outcome, err
 		}
 		if left == 0 && !c.isInterrupted(ctx) {
 			return outcome, err
 		}
-		select {
-		case <-time.After(min(jittered(pause), clock.Until(end))):
-		case <-ctx.Done():
-		case <-client.closing.Done():
-		}
+		client.pause(ctx, min(jittered(pause), clock.Until(end)))
 		if c.isInterrupted(ctx) {
 			return 0, c.interruption(ctx, err)
 		}
 	}
 }
+
+// isOutage reports whether the error says that the server is unavailable, and may be back without a change of settings.
+func isOutage(err error) bool { return errors.Is(err, ErrUnavailable) && !wire.IsPermanent(err) }
 
 func (c *jobCall) isInterrupted(ctx context.Context) bool {
 	return ctx.Err() != nil || c.lock.client.closing.Err() != nil
@@ -108,20 +107,29 @@ func (c *jobCall) take(ctx context.Context, waits bool) (*Guard, error) {
 	return c.lock.take(ctx, intentOf(ctx, waits))
 }
 
-// readDueRun reads the job's record, and returns the run that is due. That is nil if the record settles the call's period.
-func (c *jobCall) readDueRun(ctx context.Context) (*job.Due, error) {
+// readRecord reads the job's record, with the server's time.
+func (c *jobCall) readRecord(ctx context.Context) error {
 	l := c.lock
 	waited := time.Duration(clock.Now() - c.began)
 	result, err := l.client.primary.Do(ctx, wire.ReadRecord{Lock: l.key, Name: c.rules.RecordName()}, maxLimit)
 	if wire.IsMisconfigured(err) {
-		return nil, l.failure(beginningJob, ErrInvalid, err)
+		return l.failure(beginningJob, ErrInvalid, err)
 	}
 	if err != nil {
-		return nil, l.failure(beginningJob, ErrUnavailable, fmt.Errorf("its record could not be read: %w", err))
+		return l.failure(beginningJob, ErrUnavailable, fmt.Errorf("its record could not be read: %w", err))
 	}
 	c.read = *result.Reading
 	if c.called.IsZero() {
 		c.called = c.read.Now.Add(-waited)
+	}
+	return nil
+}
+
+// readDueRun reads the job's record, and returns the run that is due. That is nil if the record settles the call's
+// period.
+func (c *jobCall) readDueRun(ctx context.Context) (*job.Due, error) {
+	if err := c.readRecord(ctx); err != nil {
+		return nil, err
 	}
 	if last := c.read.Record; last != nil && c.withdrawal != nil && last.FencingToken == c.withdrawal.FencingToken {
 		// The withdrawal may not have arrived, but this call knows that the job did not begin.
@@ -129,7 +137,7 @@ func (c *jobCall) readDueRun(ctx context.Context) (*job.Due, error) {
 	}
 	due, err := c.rules.DueRun(c.read.Record, c.called)
 	if err != nil {
-		return nil, l.failure(beginningJob, ErrInvalid, err)
+		return nil, c.lock.failure(beginningJob, ErrInvalid, err)
 	}
 	return due, nil
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// JobRun is the run of a job, which [Lock.Once] gives to the work. It guards writes as a [Guard] does, but it cannot be
-// released, since the result must be recorded first.
+// JobRun is the run of a job, which [Lock.RunScheduled] and [Lock.Once] give to the work. It guards writes as a [Guard]
+// does, but it cannot be released, since the result must be recorded first.
 type JobRun struct {
 	// Scheduled is the time that the run is for, however late it began: a time of [Period].Cron in its zone, or the
 	// middle of a period of Every in UTC. It is zero for a named period.

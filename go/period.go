@@ -11,11 +11,11 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-// Period says when the job of [Lock.Once] is due. Set exactly one of Cron, Every and Name. The server's clock decides
-// which period a call belongs to.
+// Period says when the job of [Lock.RunScheduled] or [Lock.Once] is due. Set exactly one of Cron, Every and Name. The
+// server's clock decides which period a call belongs to.
 type Period struct {
-	// Cron makes a period for each time of a cron expression, such as "30 7 * * mon-fri". Give it the expression of
-	// your scheduler, which may begin with a sixth field of 0 seconds. Several expressions have ";" between them.
+	// Cron makes a period for each time of a cron expression, such as "30 7 * * mon-fri". It may begin with a sixth
+	// field of 0 seconds. Several expressions have ";" between them.
 	Cron string
 	// Zone is the time zone that Cron requires: "UTC", a name such as "Asia/Shanghai", or an offset such as "+05:30".
 	Zone string
@@ -35,7 +35,7 @@ type Period struct {
 	// Keep is how long the run for a Name is remembered: 24 hours by default, and from 1 s to 366 days.
 	Keep time.Duration
 
-	// Retries is how many other calls may run the job again in its period, after it has failed or its host has died.
+	// Retries is how often the job may run again in its period, after it has failed or its host has died.
 	// A job with retries must be idempotent.
 	Retries int
 	// Force runs the job even if it has succeeded in this period, has no retry left, or last ran by another schedule.
@@ -82,7 +82,7 @@ func (p Period) periods() (job.Periods, error) {
 
 func (p Period) byCron() (job.Periods, error) {
 	if p.Zone == "" {
-		return job.Periods{}, errors.New(`a period with Cron needs a Zone; name that of your scheduler, such as "UTC"`)
+		return job.Periods{}, errors.New(`a period with Cron needs a Zone, such as "UTC"; if a scheduler calls the job, name its zone`)
 	}
 	if p.Tolerance < 0 {
 		return job.Periods{}, fmt.Errorf("the period's Tolerance is %v; it must not be negative", p.Tolerance)

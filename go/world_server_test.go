@@ -7,6 +7,7 @@ import (
 	"net"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -20,7 +21,16 @@ import (
 type serverClock struct {
 	// copies has the hash of a script's copy that takes the time from its last arguments.
 	copies map[string]string
+	// offset is how far the servers' clock is ahead of the virtual one.
+	offset atomic.Int64
 }
+
+// setServerTime needs the virtual server clock.
+func (w *world) setServerTime(now time.Time) {
+	w.serverClock.Load().offset.Store(int64(time.Until(now)))
+}
+
+func (c *serverClock) now() time.Time { return time.Now().Add(time.Duration(c.offset.Load())) }
 
 // useVirtualServerClock must come before the first user.
 func (w *world) useVirtualServerClock() { w.useVirtualClockAt(w.admin) }
@@ -66,7 +76,7 @@ func (c *serverClock) rewrite(request frame) []byte {
 		words = append(words, word)
 	}
 	// A real clock is seldom at a whole millisecond, which marks a drawn ticket.
-	micros := time.Now().UnixMicro() + 1
+	micros := c.now().UnixMicro() + 1
 	words = append(words, strconv.FormatInt(micros/1e6, 10), strconv.FormatInt(micros%1e6, 10))
 	return []byte(encode(words))
 }

@@ -25,6 +25,11 @@ func TestRecordCases(t *testing.T) {
 	b.runTable("records.txt", b.runRecordLine)
 }
 
+func TestLoopCases(t *testing.T) {
+	b := &bench{T: t}
+	b.runTable("loops.txt", b.runLoopLine)
+}
+
 func TestTickCases(t *testing.T) {
 	b := &bench{T: t}
 	b.runTable("ticks.txt", b.runTickLine)
@@ -40,6 +45,9 @@ type bench struct {
 	// called is the time of the latest call, and due the run that it found due.
 	called time.Time
 	due    *Due
+	// loop has begun at the time began.
+	loop  Loop
+	began time.Time
 }
 
 func (b *bench) runTable(name string, run func(line string)) {
@@ -123,6 +131,36 @@ func (b *bench) runRecordLine(line string) {
 		b.expect(b.record != nil, true)
 	default:
 		b.runRecordCheck(word, text)
+	}
+}
+
+func (b *bench) runLoopLine(line string) {
+	word, text, _ := strings.Cut(line, ": ")
+	switch word {
+	case "case":
+		b.record = nil
+	case "begins":
+		b.loop = Loop{CatchUp: 10 * time.Minute, Holder: "me"}
+		b.began = b.time(text)
+	case "catch-up":
+		b.loop.CatchUp = b.seconds(text)
+	case "settled":
+		b.loop.Pass(b.called)
+	case "read":
+		at, wanted, _ := strings.Cut(text, " => ")
+		b.called = b.time(at)
+		b.loop.Rules = b.rules
+		latest, next := b.loop.Around(b.called)
+		verb, scheduled := "tries ", latest
+		if !b.loop.ShouldTry(wire.Reading{Record: b.record, Now: b.called}, latest, b.began) {
+			b.loop.Pass(b.called)
+			verb, scheduled = "waits for ", next
+		}
+		cut := strings.LastIndex(wanted, " ") + 1
+		b.expect(verb, wanted[:cut])
+		b.expect(scheduled.UTC(), b.time(wanted[cut:]))
+	default:
+		b.runRecordLine(line)
 	}
 }
 

@@ -32,8 +32,13 @@ type Due struct {
 	overridden *wire.Record
 }
 
+// OtherSchedule is the error of a call whose job last ran by another schedule, which is still in force.
+type OtherSchedule string
+
+func (o OtherSchedule) Error() string { return string(o) }
+
 // DueRun returns the run that is due for a call that began at this time. It returns nil if the last run, which may be
-// nil, has settled the call's period, and an error if that run's schedule is another one and still in force.
+// nil, has settled the call's period, and otherwise may fail with [OtherSchedule].
 //
 // The decision is final only under the lock, since another client may run the job after the record was read.
 func (r Rules) DueRun(last *wire.Record, called time.Time) (*Due, error) {
@@ -97,9 +102,9 @@ func (r Rules) dueAfterOther(last *wire.Record, called time.Time) (*Due, error) 
 	takesOver := slices.ContainsFunc(r.Former, func(former *calendar.Calendar) bool { return means(former, theirs) })
 	lasts := called.Before(theirs.Ends)
 	if lasts && !r.IsForced && !takesOver {
-		return nil, fmt.Errorf("the job last ran by %.200q in %.64q, whose period lasts until %s, but this call has %q in %q; "+
+		return nil, OtherSchedule(fmt.Sprintf("the job last ran by %.200q in %.64q, whose period lasts until %s, but this call has %q in %q; "+
 			"give all hosts the same schedule, or to change it, name the old one in Was",
-			theirs.Expression, theirs.Zone, theirs.Ends.UTC().Format(time.RFC3339), r.Calendar.Expression(), r.Calendar.Zone())
+			theirs.Expression, theirs.Zone, theirs.Ends.UTC().Format(time.RFC3339), r.Calendar.Expression(), r.Calendar.Zone()))
 	}
 	// A run that is forced from another zone, as from a laptop, keeps the recorded schedule. Replacing it would make
 	// the job's regular hosts fail.
