@@ -29,6 +29,7 @@ mod options;
 mod period;
 mod process;
 mod records;
+mod scheduled_runs;
 mod service;
 mod terms;
 pub mod ticks;
@@ -47,6 +48,7 @@ pub use self::{
     options::{Setting, with_option},
     period::{Period, PeriodSetting},
     process::locked,
+    scheduled_runs::ScheduledRuns,
     service::{Provider, Service},
     terms::Terms,
     value::Value,

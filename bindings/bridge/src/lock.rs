@@ -10,7 +10,7 @@ use std::{
 use futures_util::StreamExt as _;
 use tenure::{
     LockOptions, Token,
-    job::{Once, Period},
+    job::{Once, Period, PeriodRun},
     options::Wait,
 };
 
@@ -92,11 +92,7 @@ impl Lock {
     pub fn once(&self, period: Period, wait: Duration) -> Result<Call<Value>, Failure> {
         self.call(move |lock, engine| async move {
             Ok(match lock.once_within(&period, wait).await? {
-                Once::Due(run) => {
-                    let mut facts = records::new_run(&run);
-                    facts.push(("held", Held::of_run(engine, run).into()));
-                    Value::Record(facts)
-                }
+                Once::Due(run) => due_run(engine, run),
                 Once::Done(run) => records::skipped("done", Some(run.holder.decoded()), Some(&run)),
                 Once::Failed(run) => {
                     records::skipped("failed", Some(run.holder.decoded()), Some(&run))
@@ -168,6 +164,12 @@ impl Lock {
     where
         F: Future<Output = Result<Value, Failure>> + Send + 'static,
     {
+        let (lock, engine) = self.handle()?;
+        Ok(Call::new(&engine, work(lock, Arc::clone(&engine))))
+    }
+
+    /// The library's lock, with the engine of this process.
+    pub(crate) fn handle(&self) -> Result<(tenure::Lock, Arc<Engine>), Failure> {
         let engine = self.client.engine()?;
         let client = self.client_of(&engine);
         let key = &self.key;
@@ -177,8 +179,15 @@ impl Lock {
             Mode::Permits { permits, limit } => client.semaphore(key, *limit).permits(*permits),
             Mode::Candidate(value) => client.election(key).candidate(value),
         };
-        Ok(Call::new(&engine, work(lock, Arc::clone(&engine))))
+        Ok((lock, engine))
     }
+}
+
+/// The record by which the host gets a run.
+pub(crate) fn due_run(engine: Arc<Engine>, run: PeriodRun) -> Value {
+    let mut facts = records::new_run(&run);
+    facts.push(("held", Held::of_run(engine, run).into()));
+    Value::Record(facts)
 }
 
 /// Several keys that are acquired together.

@@ -42,6 +42,7 @@ fn _native(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_class::<lock::Lock>()?;
     module.add_class::<lock::LockSet>()?;
     module.add_class::<lock::Observer>()?;
+    module.add_class::<lock::ScheduledRuns>()?;
     module.add_class::<service::Service>()?;
     module.add_class::<settings::Period>()?;
     module.add_function(wrap_pyfunction!(announce_metrics, module)?)?;

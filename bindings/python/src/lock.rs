@@ -119,6 +119,11 @@ impl Lock {
         Ok(Call(self.0.once(period.0.period.clone(), wait)?))
     }
 
+    fn scheduled_runs(&self, period: &Period, catch_up: Option<f64>) -> Result<ScheduledRuns> {
+        let catch_up = catch_up.map_or(Ok(Duration::MAX), |time| duration("catch_up", time))?;
+        Ok(ScheduledRuns(bridge::ScheduledRuns::new(&self.0, &period.0.period, catch_up)?))
+    }
+
     fn last_run(&self) -> Result<Call> {
         Ok(Call(self.0.last_run()?))
     }
@@ -167,6 +172,20 @@ pub(crate) struct Observer(bridge::Observer);
 impl Observer {
     fn next(&self) -> Call {
         Call(self.0.next())
+    }
+}
+
+#[pyclass(frozen, module = "tenure._native")]
+pub(crate) struct ScheduledRuns(bridge::ScheduledRuns);
+
+#[pymethods]
+impl ScheduledRuns {
+    fn next(&self) -> Call {
+        Call(self.0.next())
+    }
+
+    fn stop(&self) {
+        self.0.stop();
     }
 }
 

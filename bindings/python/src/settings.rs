@@ -59,6 +59,10 @@ impl Period {
         Ok(Self(bridge::Period::cron(calendar)))
     }
 
+    fn check_scheduled(&self) -> Result<()> {
+        Ok(self.0.period.check_scheduled().map_err(Failure::from)?)
+    }
+
     fn with_options(&self, given: &Bound<'_, PyDict>) -> Result<Self> {
         let mut period = self.0.clone();
         for (name, value) in given {

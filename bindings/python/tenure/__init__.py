@@ -19,6 +19,7 @@ from ._metrics import MetricsHook, flush_metrics, report_metrics
 from ._native import FENCE_TABLE, VERSION
 from ._period import Period, PeriodOptions
 from ._records import Inspection, Leader, PastRun, PermitHolder, Server, Skipped, Waiter
+from ._scheduled_job import ScheduledJob
 from ._task_key import TaskKey
 
 __version__ = VERSION
@@ -50,6 +51,7 @@ __all__ = [
     "Refused",
     "Run",
     "RwLock",
+    "ScheduledJob",
     "Seconds",
     "Semaphore",
     "Server",

@@ -31,7 +31,7 @@ class PeriodOptions(TypedDict, total=False):
 
 
 class Period(Rebuilt):
-    """The time in which ``Lock.once`` lets a job run once. Create it by a class method."""
+    """The time in which a job runs once. Create it by a class method."""
 
     __module__ = "tenure"
 

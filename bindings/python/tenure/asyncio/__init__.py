@@ -12,6 +12,7 @@ from ._batcher import Batcher, BatchError
 from ._client import Client, current_guard
 from ._guards import Acquiring, Data, Guard, Run, SetGuard
 from ._locks import Election, Lock, LockSet, RwLock, Semaphore
+from ._scheduled_job import ScheduledJob
 
 __all__ = [
     "Acquiring",
@@ -25,6 +26,7 @@ __all__ = [
     "LockSet",
     "Run",
     "RwLock",
+    "ScheduledJob",
     "Semaphore",
     "SetGuard",
     "current_guard",

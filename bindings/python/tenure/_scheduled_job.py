@@ -1,0 +1,179 @@
+"""A job that keeps its own schedule, in a thread."""
+
+from __future__ import annotations
+
+import atexit
+import inspect
+import os
+import threading
+from collections.abc import Callable
+from typing import Any
+
+from . import _arguments, _schedule, _wait
+from ._arguments import Seconds
+from ._errors import Closed
+from ._guards import Run
+from ._locks import Lock
+from ._period import Period
+from ._typing import Self
+
+_NEEDS_ASYNCIO = "work: an async function needs a tenure.asyncio.ScheduledJob"
+
+
+class ScheduledJob:
+    """Runs ``work`` at each scheduled time, on one of the instances that have started this job.
+
+    The work gets the `Run`, in a thread of this job. Its return is recorded as a success, and its
+    exception as a failure. That exception, and any error of the lock, goes to the logger
+    ``tenure``, and the job goes on until `stop`, or until its client is closed.
+
+    Example::
+
+        period = tenure.Period.cron("0 3 * * *", "UTC", retries=1)
+        with tenure.ScheduledJob(client.lock("report"), period, send_report):
+            serve()
+
+    Args:
+        lock: An exclusive lock, whose key names the job.
+        period: One from `Period.cron` or `Period.every`.
+        work: The job.
+        catch_up: How long after a missed time a starting instance still runs it; ``None`` for no
+            limit. It applies only to the latest time of a job that has run before.
+
+    Raises:
+        Invalid: The period is invalid, named or forced.
+    """
+
+    __module__ = "tenure"
+
+    def __init__(
+        self,
+        lock: Lock,
+        period: Period,
+        work: Callable[[Run], object],
+        *,
+        catch_up: Seconds | None = _schedule.CATCH_UP,
+    ) -> None:
+        if not isinstance(lock, Lock):
+            raise _arguments.wrong_type("lock", "a lock from tenure.Client.lock()", lock)
+        _schedule.check_work(work)
+        if inspect.iscoroutinefunction(work):
+            raise TypeError(_NEEDS_ASYNCIO)
+        self._schedule = _schedule.Schedule(lock, period, catch_up)
+        self._lock = lock
+        self._work = work
+
+    def start(self) -> None:
+        """Starts the job's thread, unless it runs in this process. It does not survive a fork.
+
+        Raises:
+            Invalid: The lock has a bad key or option, or is not exclusive.
+            Closed: The client is closed.
+        """
+        if any(not loop.stopping.is_set() for loop in self._loops()):
+            return
+        loop = _Loop(self)
+        _all_loops.add(loop)
+        try:
+            loop.thread.start()
+        except RuntimeError:
+            _all_loops.discard(loop)
+            raise
+        # Register anew, so that a running job ends before the hooks of earlier imports close what
+        # it uses.
+        atexit.unregister(_stop_all)
+        atexit.register(_stop_all)
+
+    def stop(self) -> None:
+        """Ends the wait, and returns when a running job has ended and is recorded.
+
+        Inside the work, it returns at once. Close the client only afterwards, since that takes the
+        lock from a running job. A normal exit of Python stops all jobs too.
+        """
+        _stop(self._loops())
+
+    def __enter__(self) -> Self:
+        """Starts the job."""
+        self.start()
+        return self
+
+    def __exit__(self, *details: object) -> None:
+        """Stops the job."""
+        self.stop()
+
+    def _loops(self) -> list[_Loop]:
+        return [loop for loop in _own_loops() if loop.job is self]
+
+    def _new_run(self, facts: dict[str, Any]) -> Run:
+        return Run(facts, self._lock.key, self._lock._codec)
+
+    def _do(self, run: Run) -> None:
+        try:
+            with run:
+                _check_result(self._work(run))
+        except BaseException as error:
+            self._schedule.report_run_error(run, error)
+
+
+def _check_result(result: object) -> None:
+    """Raises if the work has returned its job undone, as a wrapper of an async function does."""
+    _schedule.check_result(result)
+    if inspect.iscoroutine(result):
+        result.close()
+        raise TypeError(_NEEDS_ASYNCIO)
+
+
+class _Loop:
+    """The thread of a job, from one `start` to the next `stop`.
+
+    It is no subclass of ``Thread``, since gevent may replace that class after this import.
+    """
+
+    def __init__(self, job: ScheduledJob) -> None:
+        # A daemon, since Python would otherwise wait for the thread before `atexit` can stop it.
+        name = f"tenure-job-{job._lock.key!s}"
+        self.thread = threading.Thread(target=self._repeat, name=name, daemon=True)
+        self.job = job
+        self.process = os.getpid()
+        self.runs = job._schedule.runs()
+        self.stopping = threading.Event()
+
+    def _repeat(self) -> None:
+        try:
+            while run := self._await_run():
+                self.job._do(run)
+        finally:
+            _all_loops.discard(self)
+
+    def _await_run(self) -> Run | None:
+        """Returns ``None`` once the job is stopped, or its client is closed."""
+        while not self.stopping.is_set():
+            try:
+                return _wait.grant(self.runs.next(), self.job._new_run)
+            except Closed:
+                break
+            except Exception as error:
+                self.job._schedule.report_lock_error(error)
+                self.stopping.wait(_schedule.PAUSE)
+        return None
+
+
+_all_loops: set[_Loop] = set()
+
+
+def _own_loops() -> list[_Loop]:
+    """Leaves out a parent's loops, whose threads do not run after a fork."""
+    return [loop for loop in _all_loops.copy() if loop.process == os.getpid()]
+
+
+def _stop(loops: list[_Loop]) -> None:
+    for loop in loops:
+        loop.stopping.set()
+        loop.runs.stop()
+    for loop in loops:
+        if loop.thread.is_alive() and loop.thread is not threading.current_thread():
+            loop.thread.join()
+
+
+def _stop_all() -> None:
+    _stop(_own_loops())

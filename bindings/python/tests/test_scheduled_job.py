@@ -1,0 +1,329 @@
+"""A job that keeps its own schedule. The engine's scenarios cover which times it runs."""
+
+import asyncio
+import atexit
+import logging
+import os
+import queue
+import sys
+import threading
+
+import pytest
+
+import tenure
+import tenure.asyncio
+from support import OPTIONS, PATIENCE
+from support.waits import in_thread, until
+
+EACH_SECOND = tenure.Period.every(1)
+
+# No test outlasts a period of this.
+YEAR = 366 * 86_400
+
+
+def last_run(server, key):
+    """The attempt and the state in the record of the job's last run."""
+    return " ".join(server.get(f"{{{key}}}:tenure.run.last").split()[2:4])
+
+
+def miss_this_year(server, key):
+    """Stores the record of a run that precedes the latest scheduled time."""
+    number = server.time()[0] // YEAR - 1
+    server.set(f"{{{key}}}:tenure.run.every.{YEAR * 1000}", f"7 {number} 1 succeeded 5 - other")
+
+
+@pytest.fixture
+def due_job(server, key):
+    """Makes jobs of the same API as their client, which are due as soon as they start."""
+
+    def due_job(client, work, **options):
+        miss_this_year(server, key)
+        api = tenure if isinstance(client, tenure.Client) else tenure.asyncio
+        period = tenure.Period.every(YEAR, **options)
+        return api.ScheduledJob(client.lock(key), period, work, catch_up=None)
+
+    return due_job
+
+
+def errors_in(caplog):
+    return [record for record in caplog.records if record.levelno == logging.ERROR]
+
+
+def never(run):
+    pytest.fail("the work has run")
+
+
+@pytest.mark.parametrize("setup", ["PASSWORD", "CLUSTER", "SENTINEL", "QUORUM", "memory"])
+async def test_instances_of_both_apis_share_the_scheduled_times(setup, key):
+    address = "memory://jobs" if setup == "memory" else os.environ[f"TENURE_TEST_{setup}_URL"]
+    options = {"ttl": 30, "min_validity": 1}
+    runs = queue.SimpleQueue()
+
+    async def work(run):
+        runs.put(run.scheduled)
+
+    with tenure.Client(address, **options) as blocking:
+        if setup == "QUORUM":
+            blocking.open_new(options["ttl"])
+        async with tenure.asyncio.Client(address, **options) as aio:
+            job = tenure.ScheduledJob(
+                blocking.lock(key), EACH_SECOND, lambda run: runs.put(run.scheduled)
+            )
+            with job:
+                async with tenure.asyncio.ScheduledJob(aio.lock(key), EACH_SECOND, work):
+                    times = [await asyncio.to_thread(runs.get, timeout=PATIENCE) for _ in range(3)]
+    assert times == sorted(set(times))
+    assert all(time.microsecond == 0 for time in times)
+
+
+def test_a_missed_time_is_left_out_beyond_the_catch_up(blocking, server, key):
+    miss_this_year(server, key)
+    reads = server.info("commandstats")["cmdstat_time"]["calls"]
+    with tenure.ScheduledJob(blocking.lock(key), tenure.Period.every(YEAR), never, catch_up=0):
+        until(lambda: server.info("commandstats")["cmdstat_time"]["calls"] > reads)
+    assert blocking.lock(key).last_run() is None
+
+
+def test_stop_waits_for_a_running_job_that_takes_another_lock(due_job, blocking, server, key):
+    begun, proceed = threading.Event(), threading.Event()
+
+    def work(run):
+        begun.set()
+        proceed.wait()
+        with blocking.lock(f"{key}:other").acquire():
+            run.data.commit([("SET", f"{key}:sent", 1)])
+
+    job = due_job(blocking, work)
+    job.start()
+    job.start()
+    assert begun.wait(PATIENCE)
+    stopping = in_thread(job.stop)
+    assert not stopping.done()
+    proceed.set()
+    stopping.result()
+    assert last_run(server, key) == "1 succeeded"
+    assert server.get(f"{key}:sent") == "1"
+    assert not any(thread.name == f"tenure-job-{key}" for thread in threading.enumerate())
+
+
+async def test_a_cancelled_block_or_stop_lets_the_job_finish(due_job, aio, server, key):
+    begun, proceed = asyncio.Event(), asyncio.Event()
+
+    async def work(run):
+        begun.set()
+        await proceed.wait()
+        async with aio.lock(f"{key}:other").acquire():
+            pass
+
+    async def serve():
+        async with job:
+            await asyncio.Event().wait()
+
+    job = due_job(aio, work)
+    service = asyncio.create_task(serve())
+    await begun.wait()
+    # The first cancellation ends the block, and the second its wait for the job.
+    for _ in range(2):
+        assert not service.done()
+        service.cancel()
+        await asyncio.sleep(0)
+    await asyncio.wait([service])
+    proceed.set()
+    await job.stop()
+    assert last_run(server, key) == "1 succeeded"
+
+
+def test_stop_inside_the_work_returns_and_ends_the_loop(due_job, blocking, server, key):
+    stopped = threading.Event()
+
+    def work(run):
+        job.stop()
+        stopped.set()
+        raise OSError("out of paper")
+
+    job = due_job(blocking, work, retries=1)
+    job.start()
+    assert stopped.wait(PATIENCE)
+    job.stop()
+    assert last_run(server, key) == "1 failed"
+
+
+async def test_stop_in_a_task_of_the_work_returns_and_the_job_can_start_again(due_job, aio):
+    attempts = asyncio.Queue()
+
+    async def work(run):
+        await asyncio.create_task(job.stop())
+        attempts.put_nowait(run.attempt)
+        raise OSError("out of paper")
+
+    job = due_job(aio, work, retries=5)
+    for attempt in (1, 2):
+        job.start()
+        assert await attempts.get() == attempt
+        await job.stop()
+        assert attempts.empty()
+
+
+async def hidden(run):
+    pytest.fail("the coroutine has run")
+
+
+def raising(error):
+    def work(run):
+        raise error
+
+    return work
+
+
+@pytest.mark.parametrize(
+    ("work", "kind"),
+    [
+        (raising(OSError("out of paper")), OSError),
+        (raising(SystemExit(3)), SystemExit),
+        (lambda run: hidden(run), TypeError),
+        (lambda run: (line for line in "report"), TypeError),
+    ],
+)
+def test_a_failed_run_is_logged_and_retried(due_job, blocking, server, key, caplog, work, kind):
+    with due_job(blocking, work, retries=1):
+        until(lambda: len(errors_in(caplog)) == 2)
+    assert [record.exc_info[0] for record in errors_in(caplog)] == [kind, kind]
+    assert last_run(server, key) == "2 failed"
+
+
+@pytest.mark.parametrize("kind", [OSError, asyncio.CancelledError])
+async def test_a_failed_run_in_asyncio_is_logged_and_retried(
+    due_job, aio, server, key, caplog, kind
+):
+    retried = asyncio.Event()
+
+    async def work(run):
+        if run.attempt == 1:
+            raise kind
+        retried.set()
+
+    async with due_job(aio, work, retries=1):
+        await retried.wait()
+    assert [record.exc_info[0] for record in errors_in(caplog)] == [kind]
+    assert last_run(server, key) == "2 succeeded"
+
+
+async def test_a_loss_cancels_the_work_and_not_the_loop(due_job, aio, server, key, caplog):
+    retried = asyncio.Event()
+
+    async def work(run):
+        if run.attempt == 1:
+            server.delete(key)
+            await asyncio.Event().wait()
+        retried.set()
+
+    async with due_job(aio, work, retries=1):
+        await retried.wait()
+    assert tenure.Lost in [record.exc_info and record.exc_info[0] for record in caplog.records]
+
+
+def test_an_error_of_the_lock_is_logged_and_a_stop_ends_its_pause(url, key, caplog):
+    with tenure.Client(url.replace("//", "//nobody:wrong@"), **OPTIONS) as client:
+        with tenure.ScheduledJob(client.lock(key), EACH_SECOND, never):
+            until(lambda: errors_in(caplog))
+    assert "cannot begin" in errors_in(caplog)[0].getMessage()
+
+
+async def test_a_closed_client_ends_the_loop(blocking, aio, key, caplog):
+    period = tenure.Period.every(YEAR)
+    jobs = [
+        tenure.ScheduledJob(blocking.lock(key), period, never),
+        tenure.asyncio.ScheduledJob(aio.lock(key), period, hidden),
+    ]
+    for job in jobs:
+        job.start()
+    tasks = [task for task in asyncio.all_tasks() if key in task.get_name()]
+    threads = [thread for thread in threading.enumerate() if key in thread.name]
+    assert len(tasks) == len(threads) == 1
+    blocking.close()
+    await aio.close()
+    await tasks[0]
+    threads[0].join()
+    for job in jobs:
+        with pytest.raises(tenure.Closed):
+            job.start()
+    assert errors_in(caplog) == []
+
+
+async def test_bad_arguments_fail_at_once(blocking, aio):
+    def generator(run):
+        yield
+
+    for api, client, other in [(tenure, blocking, aio), (tenure.asyncio, aio, blocking)]:
+        lock = client.lock("job")
+        for kind, text, arguments, options in [
+            (TypeError, "lock: ", (other.lock("job"), EACH_SECOND, never), {}),
+            (TypeError, "period: ", (lock, "0 3 * * *", never), {}),
+            (TypeError, "work: ", (lock, EACH_SECOND, None), {}),
+            (TypeError, "generator", (lock, EACH_SECOND, generator), {}),
+            (tenure.Invalid, "named", (lock, tenure.Period.named("v7"), never), {}),
+            (tenure.Invalid, "forced", (lock, tenure.Period.every(1, force=True), never), {}),
+            (tenure.Invalid, "1 s to", (lock, tenure.Period.every(0.1), never), {}),
+            (tenure.Invalid, "catch_up: ", (lock, EACH_SECOND, never), {"catch_up": -1}),
+        ]:
+            with pytest.raises(kind, match=text):
+                api.ScheduledJob(*arguments, **options)
+        with pytest.raises(tenure.Invalid):
+            api.ScheduledJob(client.rw_lock("job").read(), EACH_SECOND, never).start()
+    with pytest.raises(TypeError, match=r"tenure\.asyncio\.ScheduledJob"):
+        tenure.ScheduledJob(blocking.lock("job"), EACH_SECOND, hidden)
+
+
+def test_an_exit_lets_the_running_job_finish_before_earlier_hooks(programs, url, server, key):
+    def program(url, key):
+        client = tenure.Client(url, **OPTIONS)
+        atexit.register(print, "closing the database")
+        begun, exiting = threading.Event(), threading.Event()
+
+        def work(run):
+            begun.set()
+            exiting.wait()
+            with client.lock(f"{key}:other").acquire():
+                print("sent")
+
+        tenure.ScheduledJob(client.lock(key), tenure.Period.every(1), work).start()
+        atexit.register(exiting.set)
+        begun.wait()
+        sys.exit(3)
+
+    lines = programs.start(program, url, key).wait()
+    assert lines == (3, ["sent", "closing the database"])
+    assert last_run(server, key) == "1 succeeded"
+
+
+@pytest.mark.skipif(not hasattr(os, "fork"), reason="needs fork")
+def test_a_forked_child_has_a_loop_only_after_its_own_start(programs, url, key):
+    def program(url, key):
+        ran = threading.Event()
+        lock = tenure.Client(url, **OPTIONS).lock(key)
+        job = tenure.ScheduledJob(lock, tenure.Period.every(1), lambda run: ran.set())
+        idle = tenure.ScheduledJob(lock, tenure.Period.every(366 * 86_400), print)
+        idle.start()
+        if child := os.fork():
+            print(os.waitpid(child, 0)[1])
+            return
+        idle.stop()
+        with job:
+            ran.wait()
+
+    assert programs.start(program, url, key).wait() == (0, ["0"])
+
+
+def test_a_job_runs_and_stops_under_gevent_that_patches_after_the_import(programs, url, key):
+    def program(url, key):
+        import gevent.event
+        import gevent.monkey
+
+        gevent.monkey.patch_all()
+        ran = gevent.event.Event()
+        lock = tenure.Client(url, **OPTIONS).lock(key)
+        with tenure.ScheduledJob(lock, tenure.Period.every(1), lambda run: ran.set()):
+            ran.wait()
+        print("stopped")
+
+    assert programs.run(program, url, key) == ["stopped"]
