@@ -3,10 +3,13 @@
 use std::time::Duration;
 
 use napi_derive::napi;
-use tenure::options::Wait;
 use tenure_bridge::{self as bridge, Failure, Period, PeriodSetting, ticks};
 
-use crate::{call::Call, terms::TERMS};
+use crate::{
+    call::Call,
+    outcome::{Outcome, outcome},
+    terms::TERMS,
+};
 
 /// The options of a job. TypeScript has checked their types, and that they go together.
 #[napi(object, object_to_js = false)]
@@ -36,16 +39,35 @@ impl Job {
     pub fn once(&self) -> Call {
         self.lock.once(self.period.period.clone(), self.wait).into()
     }
+
+    #[napi]
+    pub fn scheduled_runs(&self, catch_up: f64) -> Outcome<ScheduledRuns> {
+        let runs = limit("catchUp", catch_up)
+            .and_then(|limit| bridge::ScheduledRuns::new(&self.lock, &self.period.period, limit));
+        outcome(runs.map(ScheduledRuns))
+    }
+}
+
+#[napi]
+pub struct ScheduledRuns(bridge::ScheduledRuns);
+
+#[napi]
+impl ScheduledRuns {
+    #[napi]
+    pub fn next(&self) -> Call {
+        Ok(self.0.next()).into()
+    }
 }
 
 impl Job {
     pub(crate) fn new(lock: bridge::Lock, settings: JobSettings) -> Result<Self, Failure> {
-        let wait = match TERMS.wait(settings.wait)? {
-            Wait::Within(longest) => longest,
-            Wait::Forever => Duration::MAX,
-        };
-        Ok(Self { lock, period: period_of(settings)?, wait })
+        Ok(Self { lock, wait: limit("wait", settings.wait)?, period: period_of(settings)? })
     }
+}
+
+/// Converts a time limit, of which infinity means none.
+fn limit(option: &str, ms: f64) -> Result<Duration, Failure> {
+    if ms == f64::INFINITY { Ok(Duration::MAX) } else { TERMS.duration(option, ms) }
 }
 
 fn period_of(settings: JobSettings) -> Result<Period, Failure> {

@@ -41,22 +41,42 @@ export function passEvents(client: native.Client, onEvent: (event: ClientEvent) 
 }
 
 /**
- * Returns the default `onEvent`. It emits one warning, for the first lock key that has no TTL,
- * since a wait for such a key would otherwise hang in silence.
+ * The process warnings of a client without `onEvent`, by the name of their event. Without them, a wait
+ * would hang, or a job would stop running, in silence.
+ */
+const WARNINGS = new Map([
+  [
+    "held by another client, without a TTL",
+    {
+      code: "TENURE_KEY_WITHOUT_TTL",
+      text: (key: string) =>
+        `the key "${key}" has no TTL, so callers wait until somebody deletes it; ` +
+        "if it holds your data, give the lock a key of its own",
+    },
+  ],
+  [
+    "the job last ran in the future, so the server's clock was set back",
+    {
+      code: "TENURE_CLOCK_SET_BACK",
+      text: (key: string) =>
+        `the job "${key}" last ran in the future, so the server's clock was set back; ` +
+        "the job is skipped until the clock has passed that run",
+    },
+  ],
+]);
+
+/**
+ * Returns the default `onEvent`, which emits each of the `WARNINGS` once.
  * @internal
  */
 export function defaultOnEvent(): (event: ClientEvent) => void {
-  let hasWarned = false;
+  const unused = new Map(WARNINGS);
   return ({ name, fields }) => {
-    if (hasWarned || name !== "held by another client, without a TTL") {
-      return;
+    const warning = unused.get(name);
+    if (warning) {
+      unused.delete(name);
+      process.emitWarning(warning.text(String(fields.key)), { code: warning.code });
     }
-    hasWarned = true;
-    process.emitWarning(
-      `the key "${String(fields.key)}" has no TTL, so callers wait until somebody deletes it; ` +
-        "if it holds your data, give the lock a key of its own",
-      { code: "TENURE_KEY_WITHOUT_TTL" },
-    );
   };
 }
 

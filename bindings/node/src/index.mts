@@ -11,5 +11,6 @@ export {
   Job,
   readerOf,
   reportMetrics,
+  ScheduledJob,
   TenureError,
 } from "./index.js";

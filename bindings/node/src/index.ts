@@ -15,6 +15,7 @@ export { flushMetrics, type MetricsHook, reportMetrics } from "./metrics.js";
 export type { LockOptions } from "./options.js";
 export type { Inspection, Server } from "./records.js";
 export type { RedisCommand } from "./redis-commands.js";
+export { ScheduledJob, type ScheduledJobOptions, type ScheduledRun } from "./scheduled-job.js";
 export type { ServerOptions, TlsOptions } from "./servers.js";
 export { fenceTable, type RunSql, type SqlConnection, type SqlDialect } from "./sql-data.js";
 export type { RedisClient } from "./user-client.js";

@@ -89,7 +89,7 @@ function checkKind(given: Record<string, unknown>): void {
 
 function zone(value: unknown): string {
   if (value === undefined) {
-    throw wrongType("zone", "a string", value, 'give the time zone of your scheduler, as in "UTC"');
+    throw wrongType("zone", "a string", value, 'give the time zone of the schedule, as in "UTC"');
   }
   return text("zone", value);
 }

@@ -43,7 +43,8 @@ export class JobRun extends Holder {
 
 /**
  * A job that runs once in each period, on one of any number of instances. The servers keep a record
- * of each run, and their clock names the period. It is no scheduler: let yours call `run`.
+ * of each run, and their clock names the period. Let your scheduler call `run`; a
+ * `ScheduledJob` needs none.
  * @example
  * const lock = client.lock("report", { maxHold: 3_600_000, class: "job" });
  * const report = new Job(lock, { cron: "0 3 * * *", zone: "UTC", retries: 1, wait: 600_000 });
@@ -88,24 +89,42 @@ export class Job {
     if (!found.held) {
       return { outcome: found.reason, holder: found.holder };
     }
-    const { lease } = found;
-    // The lease may have ended while the event loop was blocked.
-    const early = lease.loss();
-    if (early) {
-      lease.withdrawRun();
-      throw early;
-    }
-    let value: Awaited<T>;
-    try {
-      value = await work(new JobRun(lease, this.#key, found));
-      refuseLazy(value);
-    } catch (error) {
-      const loss = lease.loss();
-      // The work's error says more than a failure to record it.
-      await lease.endRun(false).catch(() => undefined);
-      throw isAbortedBy(error, loss) ? loss : error;
-    }
-    await lease.endRun(true);
-    return { outcome: "ran", value };
+    return { outcome: "ran", value: await doRun(found, this.#key, work) };
   }
+}
+
+/**
+ * A run whose start is recorded.
+ * @internal
+ */
+export type StartedRun = native.DueRun & { lease: Lease };
+
+/**
+ * Does the work of a run, and records its result.
+ * @internal
+ */
+export async function doRun<T>(
+  started: StartedRun,
+  key: string | Uint8Array,
+  work: (run: JobRun) => T,
+): Promise<Awaited<T>> {
+  const { lease } = started;
+  // The lease may have ended while the event loop was blocked.
+  const early = lease.loss();
+  if (early) {
+    lease.withdrawRun();
+    throw early;
+  }
+  let value: Awaited<T>;
+  try {
+    value = await work(new JobRun(lease, key, started));
+    refuseLazy(value);
+  } catch (error) {
+    const loss = lease.loss();
+    // The work's error says more than a failure to record it.
+    await lease.endRun(false).catch(() => undefined);
+    throw isAbortedBy(error, loss) ? loss : error;
+  }
+  await lease.endRun(true);
+  return value;
 }

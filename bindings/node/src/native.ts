@@ -107,6 +107,13 @@ export interface JobSettings {
 export interface Job {
   /** Acquires the lock if the job is due, and records its start. */
   once(): Call<DueRun | SkippedRun>;
+  /** Checks the lock, and returns the runs for one loop. */
+  scheduledRuns(catchUp: number): Outcome<ScheduledRuns>;
+}
+
+export interface ScheduledRuns {
+  /** Waits until the job is due here, and records its start. Cancelling it ends the runs for good. */
+  next(): Call<DueRun>;
 }
 
 export interface DueRun {

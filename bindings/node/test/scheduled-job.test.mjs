@@ -1,0 +1,224 @@
+// A job that keeps its own schedule. The engine's scenarios cover which times it runs.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
+
+import { Job, readerOf, ScheduledJob } from "tenure";
+
+import { start } from "./support/programs.mjs";
+import { addressOf, connect, server, uniqueKey, url } from "./support/servers.mjs";
+import { aborted, deferred, isPending, until } from "./support/waits.mjs";
+
+// No test outlasts a period of this.
+const YEAR = 366 * 86_400_000;
+
+const never = () => assert.fail("the work has run");
+
+/** The attempt and the state in the record of the job's last run. */
+async function lastRun(key) {
+  const record = await server.get(`{${key}}:tenure.run.last`);
+  return record?.split(" ").slice(2, 4).join(" ");
+}
+
+/** Stores the record of a run that precedes the latest scheduled time. */
+async function missThisYear(key) {
+  const number = Math.floor(Date.now() / YEAR) - 1;
+  await server.set(`{${key}}:tenure.run.every.${YEAR}`, `7 ${number} 1 succeeded 5 - other`);
+}
+
+/** Starts a job that has missed its latest time, and so runs at once. */
+async function startDue(t, options, work) {
+  const key = uniqueKey();
+  await missThisYear(key);
+  const client = connect(t);
+  const errors = [];
+  const all = {
+    every: YEAR,
+    catchUp: Infinity,
+    onError: (error) => errors.push(error),
+    ...options,
+  };
+  const job = new ScheduledJob(client.lock(key), all, (run) => work(run, { job, client }));
+  job.start();
+  return { job, key, client, errors };
+}
+
+for (const setup of ["password", "cluster", "sentinel", "quorum", "memory"]) {
+  test(`instances share the scheduled times on the setup ${setup}`, async (t) => {
+    const address = setup === "memory" ? "memory://jobs" : addressOf(setup);
+    const key = uniqueKey();
+    const times = [];
+    const jobs = [1, 2, 3].map(() => {
+      const lock = connect(t, address, { ttl: 30_000 }).lock(key);
+      return new ScheduledJob(lock, { every: 1_000 }, (run) => times.push(run.scheduled.getTime()));
+    });
+    jobs.forEach((job) => job.start());
+    await until(() => times.length >= 3);
+    await Promise.all(jobs.map((job) => job.stop()));
+    assert.deepEqual(times, [...new Set(times)].sort());
+    assert.ok(times.every((time) => time % 1_000 === 0));
+  });
+}
+
+test("a scheduled job shares its record with Job, and takes over from a former schedule", async (t) => {
+  const key = uniqueKey();
+  const lock = connect(t).lock(key);
+  const former = { cron: "0 0 1 1 *", zone: "UTC" };
+  await server.set(`{${key}}:tenure.run.cron`, "7 0 1 succeeded 5 - other 60000000 UTC 0 0 1 1 *");
+  const period = { cron: "0 0 0 1 7 *", zone: "UTC", was: former.cron };
+  const ran = deferred();
+  const job = new ScheduledJob(lock, { ...period, catchUp: 2 * YEAR }, ran.resolve);
+  job.start();
+  assert.match((await ran.promise).scheduled.toISOString(), /-07-01T00:00:00/);
+  await job.stop();
+  assert.equal((await new Job(lock, period).run(never)).outcome, "done");
+});
+
+test("stop waits for a running job, which takes another lock and commits", async (t) => {
+  const begun = deferred();
+  const proceed = deferred();
+  const { job, key, errors } = await startDue(t, {}, async (run, { client }) => {
+    begun.resolve();
+    await proceed.promise;
+    await client.lock(uniqueKey()).run(() => run.data.commit([["SET", `${run.key}:sent`, 1]]));
+  });
+  job.start();
+  await begun.promise;
+  const stops = [job.stop(), job.stop()];
+  assert.ok(await isPending(Promise.race(stops)));
+  proceed.resolve();
+  await Promise.all(stops);
+  assert.equal(await lastRun(key), "1 succeeded");
+  assert.equal(await server.get(`${key}:sent`), "1");
+  assert.deepEqual(errors, []);
+});
+
+test("stop inside the work resolves, and the job can start again", async (t) => {
+  const { job, key, errors } = await startDue(t, { retries: 5 }, async (_, { job }) => {
+    await nextTurn();
+    await job.stop();
+    throw new Error("out of paper");
+  });
+  for (const attempt of [1, 2]) {
+    job.start();
+    await until(() => errors.length >= attempt);
+    await job.stop();
+    assert.equal(await lastRun(key), `${attempt} failed`);
+  }
+});
+
+test("an error of the work is reported and retried, and onError may await stop", async (t) => {
+  const errors = [];
+  const stopped = deferred();
+  const onError = async (error) => {
+    if (errors.push(error) === 2) {
+      stopped.resolve(await job.stop());
+    }
+  };
+  const { job, key } = await startDue(t, { retries: 1, onError }, (run) => {
+    throw run.attempt === 1 ? undefined : new Error("out of paper");
+  });
+  await stopped.promise;
+  assert.deepEqual(errors.map(String), ["undefined", "Error: out of paper"]);
+  assert.equal(await lastRun(key), "2 failed");
+});
+
+test("a loss is reported once, while the work still hangs", async (t) => {
+  const proceed = deferred();
+  const { job, key, errors } = await startDue(t, { retries: 1 }, async (run) => {
+    if (run.attempt === 1) {
+      await Promise.all([aborted(run.signal), server.del(run.key), proceed.promise]);
+    }
+  });
+  await until(() => errors.length > 0);
+  proceed.resolve();
+  await until(async () => (await lastRun(key)) === "2 succeeded");
+  await job.stop();
+  assert.deepEqual(
+    errors.map((error) => error.code),
+    ["lost"],
+  );
+});
+
+test("an error of the lock is reported, and stop ends the pause after it", async (t) => {
+  const reported = deferred();
+  const lock = connect(t, url.replace("//", "//nobody:wrong@")).lock(uniqueKey());
+  const job = new ScheduledJob(lock, { every: 1_000, onError: reported.resolve }, never);
+  job.start();
+  assert.equal((await reported.promise).code, "unavailable");
+  await job.stop();
+});
+
+test("a closed client ends the loop, after a running job is recorded", async (t) => {
+  const begun = deferred();
+  const proceed = deferred();
+  const { job, key, client, errors } = await startDue(t, {}, () => {
+    begun.resolve();
+    return proceed.promise;
+  });
+  const onError = (error) => errors.push(error);
+  const idle = new ScheduledJob(client.lock(uniqueKey()), { every: YEAR, onError }, never);
+  idle.start();
+  await begun.promise;
+  const closing = client.close();
+  proceed.resolve();
+  await closing;
+  assert.equal(await lastRun(key), "1 succeeded");
+  assert.throws(() => job.start(), { code: "closed" });
+  await Promise.all([job.stop(), idle.stop()]);
+  assert.deepEqual(errors, []);
+});
+
+test("a started job keeps its process alive until it is stopped, and warns by default", async (t) => {
+  const keys = [uniqueKey(), uniqueKey()];
+  await server.set(`{${keys[1]}}:tenure.run.every.1000`, "7 9000000000 1 succeeded 5 - other");
+  const program = start(
+    t,
+    ({ tenure, url, OPTIONS, keys }) => {
+      const client = new tenure.Client(url, OPTIONS);
+      const fail = () => Promise.reject(new Error("out of paper"));
+      const jobs = keys.map(
+        (key) => new tenure.ScheduledJob(client.lock(key), { every: 1_000 }, fail),
+      );
+      jobs.forEach((job) => job.start());
+      const codes = new Set();
+      process.on("warning", ({ code }) => {
+        if (!codes.has(code) && codes.add(code).size === 2) {
+          console.log([...codes].sort().join());
+        }
+      });
+      process.once("SIGTERM", () => jobs.forEach((job) => job.stop()));
+      process.once("beforeExit", () => console.log("ended"));
+    },
+    { keys },
+  );
+  await program.expect("TENURE_CLOCK_SET_BACK,TENURE_JOB_FAILED");
+  program.kill("SIGTERM");
+  await program.expect("ended");
+  await until(() => program.errors.includes("out of paper"));
+});
+
+test("bad arguments fail at once", (t) => {
+  const client = connect(t);
+  const lock = client.lock("job");
+  const every = 1_000;
+  for (const [text, ...given] of [
+    [/exactly one of cron and every/, lock, {}, never],
+    [/exactly one of cron and every/, lock, { every, cron: "0 3 * * *", zone: "UTC" }, never],
+    [/name/, lock, { name: "v7" }, never],
+    [/force/, lock, { every, force: true }, never],
+    [/zone/, lock, { cron: "0 3 * * *" }, never],
+    [/1 s to 366 days/, lock, { every: 5 }, never],
+    [/catchUp/, lock, { every, catchUp: "10m" }, never],
+    [/onError/, lock, { every, onError: console }, never],
+    [/work/, lock, { every }],
+    [/generator/, lock, { every }, function* () {}],
+    [/lock/, readerOf(lock), { every }, never],
+  ]) {
+    assert.throws(() => new ScheduledJob(...given), text);
+  }
+  assert.throws(() => new ScheduledJob(client.lock(""), { every }, never).start(), {
+    code: "invalid",
+  });
+});
