@@ -9,7 +9,7 @@
 
 use std::time::Duration;
 
-use tenure_core::{FencingToken, HolderLabel, JobRecord, JobState, JobDecision, RecordedCalendar};
+use tenure_core::{FencingToken, HolderLabel, JobDecision, JobRecord, JobState, RecordedCalendar};
 
 use crate::{Kind, Limits, Report, Violation, print::digest, search::search_world, world::World};
 
