@@ -76,12 +76,12 @@ async def test_instances_of_both_apis_share_the_scheduled_times(setup, key):
     assert all(time.microsecond == 0 for time in times)
 
 
-def test_a_missed_time_is_left_out_beyond_the_catch_up(blocking, server, key):
-    miss_this_year(server, key)
-    reads = server.info("commandstats")["cmdstat_time"]["calls"]
-    with tenure.ScheduledJob(blocking.lock(key), tenure.Period.every(YEAR), never, catch_up=0):
-        until(lambda: server.info("commandstats")["cmdstat_time"]["calls"] > reads)
-    assert blocking.lock(key).last_run() is None
+def test_a_missed_time_is_left_out_without_a_catch_up(blocking, server, key):
+    server.set(f"{{{key}}}:tenure.run.every.1000", "7 1 1 succeeded 5 - other")
+    began = server.time()[0]
+    runs = queue.SimpleQueue()
+    with tenure.ScheduledJob(blocking.lock(key), EACH_SECOND, runs.put, catch_up=0):
+        assert runs.get(timeout=PATIENCE).scheduled.timestamp() > began
 
 
 def test_stop_waits_for_a_running_job_that_takes_another_lock(due_job, blocking, server, key):
