@@ -1,8 +1,11 @@
 //! The channel for commands to the engine.
 
-use std::sync::Arc;
+use std::{sync::Arc, thread};
 
-use tokio::sync::{OwnedSemaphorePermit, mpsc};
+use tokio::sync::{
+    OwnedSemaphorePermit,
+    mpsc::{self, error::TryRecvError},
+};
 
 use super::status::EngineStatus;
 
@@ -82,6 +85,43 @@ impl<C> Commands<C> {
     fn arrived(&self) {
         if let Some(work) = &self.status.work {
             work.arrived();
+        }
+    }
+}
+
+impl<C> Drop for Commands<C> {
+    /// Drops every command, which tells its caller that the engine has stopped. tokio's own drop
+    /// misses one that another thread is just sending, and keeps it as long as any sender lives.
+    fn drop(&mut self) {
+        self.commands.close();
+        loop {
+            match self.commands.try_recv() {
+                Ok(command) => drop(command),
+                Err(TryRecvError::Empty) => thread::yield_now(),
+                Err(TryRecvError::Disconnected) => return,
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A command that stayed in the channel would keep its caller waiting for ever.
+    #[test]
+    fn no_command_outlives_an_engine_that_stops_during_the_send() {
+        for _ in 0..500 {
+            let (inbox, mut commands) = channel(EngineStatus::begin(None));
+            let reply = Arc::new(());
+            thread::scope(|scope| {
+                scope.spawn(|| while inbox.send(Arc::clone(&reply)) {});
+                while commands.try_recv().is_none() {
+                    thread::yield_now();
+                }
+                drop(commands);
+            });
+            assert_eq!(Arc::strong_count(&reply), 1);
         }
     }
 }
