@@ -55,7 +55,8 @@ class ScheduledJob:
         catch_up: Seconds | None = _schedule.CATCH_UP,
     ) -> None:
         if not isinstance(lock, Lock):
-            raise _arguments.wrong_type("lock", "a lock from tenure.Client.lock()", lock)
+            advice = "a lock of asyncio needs a tenure.asyncio.ScheduledJob"
+            raise _arguments.wrong_type("lock", "a lock from tenure.Client.lock()", lock, advice)
         _schedule.check_work(work)
         if inspect.iscoroutinefunction(work):
             raise TypeError(_NEEDS_ASYNCIO)
@@ -137,6 +138,7 @@ class _Loop:
         self.process = os.getpid()
         self.runs = job._schedule.runs()
         self.stopping = threading.Event()
+        self.ended = threading.Event()
 
     def _repeat(self) -> None:
         try:
@@ -144,6 +146,7 @@ class _Loop:
                 self.job._do(run)
         finally:
             _all_loops.discard(self)
+            self.ended.set()
 
     def _await_run(self) -> Run | None:
         """Returns ``None`` once the job is stopped, or its client is closed."""
@@ -172,6 +175,9 @@ def _stop(loops: list[_Loop]) -> None:
         loop.runs.stop()
     for loop in loops:
         if loop.thread.is_alive() and loop.thread is not threading.current_thread():
+            # A `join` that a signal interrupts can mark a running thread as ended, and the exit
+            # would then not wait for the job.
+            loop.ended.wait()
             loop.thread.join()
 
 

@@ -5,6 +5,7 @@ import atexit
 import logging
 import os
 import queue
+import signal
 import sys
 import threading
 
@@ -241,12 +242,15 @@ async def test_a_closed_client_ends_the_loop(blocking, aio, key, caplog):
     threads = [thread for thread in threading.enumerate() if key in thread.name]
     assert len(tasks) == len(threads) == 1
     blocking.close()
-    await aio.close()
-    await tasks[0]
+    closing = asyncio.create_task(aio.close())
+    # Awaiting the task would usually let its callbacks run first.
+    while not tasks[0].done():
+        await asyncio.sleep(0)
     threads[0].join()
     for job in jobs:
         with pytest.raises(tenure.Closed):
             job.start()
+    await closing
     assert errors_in(caplog) == []
 
 
@@ -293,6 +297,35 @@ def test_an_exit_lets_the_running_job_finish_before_earlier_hooks(programs, url,
 
     lines = programs.start(program, url, key).wait()
     assert lines == (3, ["sent", "closing the database"])
+    assert last_run(server, key) == "1 succeeded"
+
+
+@pytest.mark.skipif(not hasattr(signal, "setitimer"), reason="needs signals")
+def test_an_exit_lets_the_job_finish_after_a_signal_has_interrupted_stop(
+    programs, url, server, key
+):
+    def program(url, key):
+        client = tenure.Client(url, **OPTIONS)
+        begun, exiting = threading.Event(), threading.Event()
+
+        def work(run):
+            begun.set()
+            exiting.wait()
+            with client.lock(f"{key}:other").acquire():
+                print("sent")
+
+        def exit_once_stop_waits(_, frame):
+            if frame.f_code.co_name in ("wait", "join", "_wait_for_tstate_lock"):
+                signal.setitimer(signal.ITIMER_REAL, 0)
+                sys.exit(3)
+
+        signal.signal(signal.SIGALRM, exit_once_stop_waits)
+        with tenure.ScheduledJob(client.lock(key), tenure.Period.every(1), work):
+            atexit.register(exiting.set)
+            begun.wait()
+            signal.setitimer(signal.ITIMER_REAL, 0.01, 0.01)
+
+    assert programs.start(program, url, key).wait() == (3, ["sent"])
     assert last_run(server, key) == "1 succeeded"
 
 

@@ -67,7 +67,8 @@ class ScheduledJob:
             Closed: The client is closed.
         """
         event_loop = asyncio.get_running_loop()
-        if self._runs is not None and self._loops:
+        # A task leaves `_loops` only in the event loop's next iteration after its end.
+        if self._runs is not None and not all(task.done() for task in self._loops):
             return
         self._runs = self._schedule.runs()
         task = event_loop.create_task(
