@@ -2,7 +2,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { inspect } from "node:util";
 
 import { onAbort } from "./abort.js";
-import { callback, onlyOptions, wait } from "./arguments.js";
+import { callback, limit, onlyOptions } from "./arguments.js";
 import { hasCode, invalid, valueOf } from "./errors.js";
 import { doRun, type JobRun, type StartedRun } from "./job.js";
 import { jobSettings } from "./job-options.js";
@@ -64,7 +64,7 @@ const CATCH_UP = 600_000;
  *   send(run.scheduled, run.signal),
  * );
  * report.start();
- * process.once("SIGTERM", () => report.stop());
+ * process.on("SIGTERM", () => report.stop());
  */
 export class ScheduledJob {
   readonly #lock: LockParts;
@@ -94,7 +94,7 @@ export class ScheduledJob {
       throw invalid("options", "a scheduled job needs exactly one of cron and every");
     }
     this.#native = valueOf(this.#lock.native.job(jobSettings(period)));
-    this.#catchUp = wait("catchUp", catchUp);
+    this.#catchUp = limit("catchUp", catchUp) ?? Infinity;
     this.#onError = onError === undefined ? undefined : callback("onError", onError);
     callback("work", work);
     refuseLazy(work);

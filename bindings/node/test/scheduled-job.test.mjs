@@ -211,6 +211,7 @@ test("bad arguments fail at once", (t) => {
     [/zone/, lock, { cron: "0 3 * * *" }, never],
     [/1 s to 366 days/, lock, { every: 5 }, never],
     [/catchUp/, lock, { every, catchUp: "10m" }, never],
+    [/catchUp/, lock, { every, catchUp: -1 }, never],
     [/onError/, lock, { every, onError: console }, never],
     [/work/, lock, { every }],
     [/generator/, lock, { every }, function* () {}],
