@@ -8,7 +8,7 @@
 // Begin with [OpenURL] or [Open], [Client.Lock] and [Lock.Run]. [Lock.Reader] and [Lock.Permits] share
 // a lock, [Client.LockAll] takes several keys, and [Guard.Detach] passes a lease to another process.
 // [Client.Ping] is a health check, and [Lock.Inspect] says who holds a lock.
-// A [Batcher] serves many orders in one hold, and [Lock.Once] runs a scheduled job on one of many replicas.
+// A [Batcher] serves many orders in one hold, and [Lock.RunScheduled] runs a scheduled job on one of many instances.
 //
 // A paused holder can write after its lease has ended. [Guard.Data] prevents that for
 // data in Redis, and [Guard.Fence] for SQL transactions.

@@ -19,16 +19,9 @@ import (
 func report(stopping context.Context, client *tenure.Client) {
 	lock := client.Lock("nightly-report", tenure.Options{MaxHold: time.Hour, Class: "job"})
 	period := tenure.Period{Cron: "0 3 * * *", Zone: "UTC", Retries: 1}
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	ignoreShutdown := context.AfterFunc(stopping, cancel)
-	defer ignoreShutdown()
-	_, err := lock.Once(ctx, period, 10*time.Minute,
-		func(ctx context.Context, run *tenure.JobRun) error {
-			ignoreShutdown()
-			return sendReport(ctx, run.Scheduled)
-		})
-	if err != nil && ctx.Err() == nil {
+	outcome, err := lock.Once(stopping, period, 10*time.Minute,
+		func(_ context.Context, run *tenure.JobRun) error { return sendReport(run.Context(), run) })
+	if err != nil && (outcome == tenure.JobRan || stopping.Err() == nil) {
 		slog.Error("nightly report", "error", err)
 	}
 }
@@ -72,8 +65,8 @@ type startedReport struct {
 // startedReports passes each report to the test. It is global, since the recipe names sendReport.
 var startedReports = make(chan startedReport)
 
-func sendReport(ctx context.Context, scheduled time.Time) error {
-	started := startedReport{scheduled: scheduled, result: make(chan error)}
+func sendReport(ctx context.Context, run *tenure.JobRun) error {
+	started := startedReport{scheduled: run.Scheduled, result: make(chan error)}
 	startedReports <- started
 	return errors.Join(<-started.result, ctx.Err())
 }
@@ -302,5 +295,19 @@ func TestAShutdownEndsAWaitAndLetsARunningReportFinish(t *testing.T) {
 		started.result <- nil
 		expect(r.T, receive(r.T, stopped), nil)
 		r.expectDone()
+	})
+}
+
+func TestAReportThatFailsDuringAShutdownIsLogged(t *testing.T) {
+	withEachScheduler(t, func(r nightlyReport) {
+		runner := r.newService()
+		runner.tick()
+		started := receive(r.T, startedReports)
+		stopped := runner.stop()
+		started.result <- context.Canceled
+		if line := receive(r.T, r.errors); !strings.Contains(line, "nightly report") {
+			r.Errorf("the recipe has logged %s", line)
+		}
+		expect(r.T, receive(r.T, stopped), nil)
 	})
 }

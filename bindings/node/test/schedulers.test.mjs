@@ -1,4 +1,5 @@
-// The recipes of docs/jobs.md run as printed, each instance in a process with its real scheduler.
+// The code of docs/jobs.md runs as printed, each instance in a process with its real scheduler or
+// framework.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -15,45 +16,68 @@ const DAY = 86_400_000;
 /** Stands in for the printed 03:00. It is half a day away, so no period ends during a test. */
 const CRON = `0 ${(new Date().getUTCHours() + 12) % 24} * * *`;
 
-/** The page's only code block in this language. */
-function printed(page, language) {
+/** The page's code blocks in JavaScript and TypeScript. */
+function blocksOf(page) {
   const text = readFileSync(new URL(`../../../${page}`, import.meta.url), "utf8");
-  const blocks = text.split("```").filter((block) => block.startsWith(`${language}\n`));
-  assert.equal(blocks.length, 1);
-  return blocks[0].slice(language.length);
+  return Array.from(text.matchAll(/^```[jt]s\n(.*?)^```/gms), (match) => match[1]);
 }
+
+const [LOOP, NESTJS_LOOP, NODE_CRON] = blocksOf("docs/jobs.md");
+
+/** What the page says to make of the recipe for node-cron, in NestJS. */
+const NESTJS_CRON = `
+  import { Injectable } from "@nestjs/common";
+  import { Cron } from "@nestjs/schedule";
+  ${NODE_CRON.slice(NODE_CRON.indexOf("import { Client"), NODE_CRON.indexOf("const options"))}
+  @Injectable()
+  export class ReportService {
+    @Cron("0 3 * * *", { timeZone: "UTC" })
+    tick() { report(); }
+    onModuleDestroy() { return stop(); }
+    onApplicationShutdown() { return client.close(); }
+  }`;
+
+test("the code is the same in Chinese", () => {
+  assert.deepEqual(blocksOf("docs/zh-CN/jobs.md"), [LOOP, NESTJS_LOOP, NODE_CRON]);
+});
 
 function urlOf(source) {
   return `data:text/javascript,${encodeURIComponent(source)}`;
 }
 
-/** The recipe as a module, with the test's server, key, time and report. */
-function moduleOf(language, key) {
+/**
+ * The code as a module, with the test's server, key, time and report. Its client becomes a global,
+ * through which the report takes another lock.
+ */
+function moduleOf(code, key) {
   const reports = urlOf("export const { sendReport } = globalThis;");
-  const source = printed("docs/jobs.md", language)
-    .replace('"redis://127.0.0.1:6379", {', `"${url}", { ...${JSON.stringify(OPTIONS)},`)
+  const client = `globalThis.client = new Client("${url}", { ...${JSON.stringify(OPTIONS)},`;
+  const source = code
+    .replace('new Client("redis://127.0.0.1:6379")', `${client} })`)
+    .replace('new Client("redis://127.0.0.1:6379", {', client)
     .replace("nightly-report", key)
     .replaceAll("0 3 * * *", CRON)
     .replace("./reports.js", reports)
     .replaceAll(/from "(.*)"/g, (_, name) => `from "${import.meta.resolve(name)}"`);
   const tsconfigRaw = { compilerOptions: { experimentalDecorators: true } };
-  return urlOf(transformSync(source, { loader: language, target: "node20", tsconfigRaw }).code);
+  return urlOf(transformSync(source, { loader: "ts", target: "node20", tsconfigRaw }).code);
 }
 
 /**
  * One instance of a service. A line of input ends its report if one is running, and otherwise makes
- * the scheduler tick. It prints the start of a report, and the outcome of each call.
+ * the scheduler tick. It prints the start of a report, and the outcome of each tick's call.
  */
 async function instance({ tenure, require, assert, recipe, packages, fails, day }) {
   let scheduler;
   let endReport;
-  globalThis.sendReport = async (scheduled, signal) => {
+  globalThis.sendReport = async ({ scheduled, signal }) => {
     assert.equal(scheduled.getTime() + day, scheduler.next());
     console.log("started");
     process.stdin.ref();
     await new Promise((resolve) => (endReport = resolve));
     process.stdin.unref();
     endReport = undefined;
+    await globalThis.client.lock(`account:${process.pid}`).run(() => {});
     signal.throwIfAborted();
     if (fails) {
       throw new Error("no paper");
@@ -81,8 +105,7 @@ async function instance({ tenure, require, assert, recipe, packages, fails, day 
   } else {
     const [task] = (await import(packages["node-cron"])).getTasks().values();
     const next = task.getNextRun().getTime();
-    // Unlike a tick by the clock, `execute` also rejects with the error that it has logged.
-    scheduler = { tick: () => task.execute().catch(() => undefined), next: () => next };
+    scheduler = { tick: () => task.execute(), next: () => next };
   }
 
   const input = require("node:readline").createInterface(process.stdin);
@@ -95,20 +118,20 @@ async function instance({ tenure, require, assert, recipe, packages, fails, day 
 const RECIPES = [
   {
     name: "NestJS",
-    language: "ts",
+    code: NESTJS_CRON,
     imports: ["@nestjs/common", "@nestjs/core", "@nestjs/schedule"],
     // NestJS raises the signal again after its shutdown hooks.
     exit: "SIGTERM",
   },
-  { name: "node-cron", language: "js", imports: ["node-cron"], exit: 0 },
+  { name: "node-cron", code: NODE_CRON, imports: ["node-cron"], exit: 0 },
 ];
 
-for (const { name, language, imports, exit } of RECIPES) {
+for (const { name, code, imports, exit } of RECIPES) {
   const packages = Object.fromEntries(imports.map((one) => [one, import.meta.resolve(one)]));
 
   /** Starts an instance, and makes it tick. */
   async function ticking(t, key, { fails = false } = {}) {
-    const data = { recipe: moduleOf(language, key), packages, fails, day: DAY };
+    const data = { recipe: moduleOf(code, key), packages, fails, day: DAY };
     const program = start(t, instance, data, { env: { TZ: "Asia/Shanghai" } });
     await program.expect("ready");
     program.proceed();
@@ -126,17 +149,13 @@ for (const { name, language, imports, exit } of RECIPES) {
 
   /** Awaits the end of an instance that was signalled, and returns what it has logged. */
   async function logOf(program) {
-    const { code, lines } = await program.wait();
-    assert.equal(code, exit, program.errors);
-    assert.ok(!lines.includes("started"));
+    const ended = await program.wait();
+    assert.equal(ended.code, exit, program.errors);
+    assert.ok(!ended.lines.includes("started"));
     return program.errors;
   }
 
   describe(`the recipe for ${name}`, () => {
-    test("is the same in Chinese", () => {
-      assert.equal(printed("docs/zh-CN/jobs.md", language), printed("docs/jobs.md", language));
-    });
-
     test("runs the report once, and warns of a skipped tick at the wrong time", async (t) => {
       const program = await ticking(t, uniqueKey());
       for (const line of ["started", "ran"]) {
@@ -160,7 +179,7 @@ for (const { name, language, imports, exit } of RECIPES) {
       assert.match(await logOf(runner), /no paper/);
     });
 
-    test("ends a wait at a shutdown, and lets a running report finish", async (t) => {
+    test("ends a wait at a shutdown, and lets a running report take another lock", async (t) => {
       const key = uniqueKey();
       const [runner, waiter] = await runnerAndWaiter(t, key);
       waiter.kill("SIGTERM");
@@ -173,5 +192,63 @@ for (const { name, language, imports, exit } of RECIPES) {
       const job = new Job(connectRival(t).lock(key), { cron: CRON, zone: "UTC" });
       assert.equal((await job.run(assert.fail)).outcome, "done");
     });
+  });
+}
+
+/** One instance with a printed loop. Its report goes on after SIGTERM, and takes another lock. */
+async function loopingInstance({ require, recipe, packages }) {
+  let becomeReady;
+  const ready = new Promise((resolve) => (becomeReady = resolve));
+  globalThis.sendReport = async ({ signal }) => {
+    await ready;
+    const terminated = require("node:events").once(process, "SIGTERM");
+    // A listener for a signal does not keep the process alive.
+    process.stdin.resume();
+    console.log("started");
+    await terminated;
+    process.stdin.unref();
+    await require("node:timers/promises").setImmediate();
+    // Without a listener, a second signal ends the process before the call returns.
+    process.kill(process.pid, "SIGTERM");
+    await globalThis.client.lock(`account:${process.pid}`).run(() => {});
+    signal.throwIfAborted();
+  };
+  const { ReportService } = await import(recipe);
+  if (ReportService) {
+    const { Module } = await import(packages["@nestjs/common"]);
+    const { NestFactory } = await import(packages["@nestjs/core"]);
+    class Application {}
+    Module({ providers: [ReportService] })(Application);
+    const app = await NestFactory.createApplicationContext(Application, { logger: ["error"] });
+    app.enableShutdownHooks();
+  }
+  becomeReady();
+}
+
+const LOOPS = [
+  { name: "a plain program", code: LOOP, imports: [], exit: 0 },
+  {
+    name: "NestJS",
+    code: NESTJS_LOOP,
+    imports: ["@nestjs/common", "@nestjs/core"],
+    exit: "SIGTERM",
+  },
+];
+
+for (const { name, code, imports, exit } of LOOPS) {
+  test(`the loop in ${name} retries a report, and finishes it after SIGTERM`, async (t) => {
+    const key = uniqueKey();
+    const job = new Job(connectRival(t).lock(key), { cron: CRON, zone: "UTC" });
+    await assert.rejects(
+      job.run(() => Promise.reject(new Error("no paper"))),
+      /no paper/,
+    );
+    const packages = Object.fromEntries(imports.map((one) => [one, import.meta.resolve(one)]));
+    const program = start(t, loopingInstance, { recipe: moduleOf(code, key), packages });
+    await program.expect("started");
+    program.kill("SIGTERM");
+    assert.deepEqual(await program.wait(), { code: exit, lines: [] });
+    assert.equal(program.errors, "");
+    assert.equal((await job.run(assert.fail)).outcome, "done");
   });
 }

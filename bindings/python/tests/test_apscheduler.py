@@ -1,6 +1,7 @@
 """The recipe of docs/jobs.md runs as printed, each instance in a process with APScheduler."""
 
 import os
+import signal
 import sys
 import threading
 import types
@@ -10,6 +11,25 @@ import pytest
 
 from support import OPTIONS
 from support.manual import snippets
+
+# The hooks that the page names. The worker ticks at once, and no timeout ends it.
+GUNICORN_CONF = """
+from datetime import datetime, timezone
+
+graceful_timeout = 3600
+
+
+def post_worker_init(worker):
+    import recipe
+
+    recipe.scheduler.get_jobs()[0].modify(next_run_time=datetime.now(timezone.utc))
+
+
+def worker_exit(server, worker):
+    import recipe
+
+    recipe.shut_down()
+"""
 
 
 def instance(recipe, fails):
@@ -27,9 +47,9 @@ def instance(recipe, fails):
         # Unlike `print`, one write cannot interleave with another thread's.
         os.write(1, f"{line}\n".encode())
 
-    def send_report(scheduled):
+    def send_report(run):
         next_tick = job.trigger.get_next_fire_time(None, datetime.now(timezone.utc))
-        assert scheduled + timedelta(days=1) == next_tick
+        assert run.scheduled + timedelta(days=1) == next_tick
         say("started")
         may_finish.acquire()
         if fails:
@@ -65,14 +85,19 @@ def stop(program):
 
 
 @pytest.fixture
-def ticking(programs, url, key):
-    """Starts an instance, and makes it tick."""
+def recipe(url, key):
+    """The recipe, with the test's server, key and time."""
     # Half a day away, so that no period ends during the test.
     hour = (datetime.now(timezone.utc).hour + 12) % 24
-    (recipe,) = snippets("docs/jobs.md")
+    (recipe,) = [code for code in snippets("docs/jobs.md") if "apscheduler" in code]
     recipe = recipe.replace('"redis://127.0.0.1:6379"', f"{url!r}, **{OPTIONS!r}")
     recipe = recipe.replace("nightly-report", key)
-    recipe = recipe.replace("0 3 * * *", f"0 {hour} * * *").replace("hour=3", f"hour={hour}")
+    return recipe.replace("0 3 * * *", f"0 {hour} * * *").replace("hour=3", f"hour={hour}")
+
+
+@pytest.fixture
+def ticking(programs, recipe):
+    """Starts an instance, and makes it tick."""
 
     def start(*, fails=False):
         program = programs.start(instance, recipe, fails)
@@ -80,10 +105,6 @@ def ticking(programs, url, key):
         return program
 
     return start
-
-
-def test_the_recipe_is_the_same_in_chinese():
-    assert snippets("docs/zh-CN/jobs.md") == snippets("docs/jobs.md")
 
 
 def test_the_report_runs_once_and_a_second_tick_is_skipped(ticking):
@@ -133,3 +154,15 @@ def test_a_shutdown_ends_a_wait_and_lets_a_running_report_finish(ticking, blocki
     assert runner.finish() == ["ticked"]
     last = blocking.lock(key).last_run()
     assert (last.state, last.attempt) == ("succeeded", 1)
+
+
+def test_a_waiting_worker_of_gunicorn_exits(recipe, programs, tmp_path, blocking, server, key):
+    (tmp_path / "gunicorn.conf.py").write_text(GUNICORN_CONF)
+    (tmp_path / "recipe.py").write_text(recipe)
+    (tmp_path / "reports.py").write_text("send_report = print")
+    command = "-m gunicorn --bind=127.0.0.1:0 --no-control-socket --log-level=warning --preload"
+    with blocking.lock(key).acquire():
+        gunicorn = programs.python(*command.split(), "wsgiref.simple_server:demo_app")
+        server.await_waiters(key, 1)
+        gunicorn.process.send_signal(signal.SIGTERM)
+        assert gunicorn.finish() == []

@@ -16,6 +16,10 @@ compile! {
     guarded_writes: "docs/guarded-writes.md",
     #[cfg(feature = "redis-1-tokio")]
     guarded_writes_in_chinese: "docs/zh-CN/guarded-writes.md",
+    #[cfg(feature = "cron")]
+    jobs: "docs/jobs.md",
+    #[cfg(feature = "cron")]
+    jobs_in_chinese: "docs/zh-CN/jobs.md",
     keys: "docs/keys.md",
     keys_in_chinese: "docs/zh-CN/keys.md",
     leader: "docs/leader.md",

@@ -48,7 +48,7 @@
 //! | several keys, without deadlock | [`Client::lock_all`] | [`LockSet`] |
 //! | work on one of many instances | [`Client::election`] | [`Election`] |
 //! | acquiring a lock again while it is held | [`Owner::new`] | [`Owner`] |
-//! | a job once per period, on one of many hosts | [`Lock::once`] | [`job::Period`] |
+//! | a job once per period, on one of many hosts | [`Lock::scheduled_runs`], [`Lock::once`] | [`job::Period`] |
 //! | many orders in one hold (async only) | [`Batcher::pair`] | [`Batcher`] |
 //! | separate keys for each tenant | [`Client::with_prefix`] | [`Client`] |
 //!

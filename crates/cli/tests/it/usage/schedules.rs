@@ -1,4 +1,5 @@
-//! What docs/jobs.md shows for cron, systemd and containers, run as the user of docs/acl.md.
+//! What docs/jobs.md and docs/leader.md show for cron, systemd and containers, run as the user of
+//! docs/acl.md.
 
 use std::{
     fs,
@@ -16,6 +17,7 @@ use tenure_testkit::{
 use crate::TENURE;
 
 const DOCUMENT: &str = include_str!("../../../../../docs/jobs.md");
+const LEADERS: &str = include_str!("../../../../../docs/leader.md");
 const REFERENCE: &str = include_str!("../../../../../docs/schedules.md");
 const PERMISSIONS: &str = include_str!("../../../../../docs/acl.md");
 const CHECKLIST: &str = include_str!("../../../../../docs/production.md");
@@ -29,10 +31,12 @@ fn blocks<'a>(document: &'a str, language: &str) -> Vec<&'a str> {
 #[test]
 fn both_languages_show_the_same_schedules() {
     let chinese = include_str!("../../../../../docs/zh-CN/jobs.md");
-    for language in ["crontab", "ini", "dockerfile", "yaml"] {
+    for language in ["crontab", "ini", "yaml"] {
         assert!(!blocks(DOCUMENT, language).is_empty());
         assert_eq!(blocks(DOCUMENT, language), blocks(chinese, language));
     }
+    let chinese = include_str!("../../../../../docs/zh-CN/leader.md");
+    assert_eq!(blocks(LEADERS, "dockerfile"), blocks(chinese, "dockerfile"));
 }
 
 /// A host with the documented programs, and the server.
@@ -106,7 +110,7 @@ impl Host {
 fn the_pages_on_permissions_and_jobs_work_in_order_across_restarts() {
     let host = Host::new();
     let login = blocks(CHECKLIST, "sh")[0];
-    let examples = [blocks(DOCUMENT, "sh"), blocks(REFERENCE, "sh")].concat();
+    let examples = [DOCUMENT, LEADERS, REFERENCE].map(|page| blocks(page, "sh")).concat();
     let migration = examples.iter().find(|example| example.contains("migrate.sh")).unwrap();
     for example in examples.iter().chain([migration]) {
         host.follow(&format!("{login}{example}"));
@@ -268,7 +272,7 @@ fn the_command_lines_of_the_containers_run() {
         let (list, _) = list.split_once(']').unwrap();
         list.split('"').skip(1).step_by(2).map(str::to_owned).collect()
     };
-    let dockerfile = blocks(DOCUMENT, "dockerfile")[0];
+    let dockerfile = blocks(LEADERS, "dockerfile")[0];
     let service = [words(dockerfile, "ENTRYPOINT ["), words(dockerfile, "CMD [")].concat();
     let job = words(blocks(DOCUMENT, "yaml")[0], "command: [");
     let settings = blocks(DOCUMENT, "yaml")[0].lines().filter_map(|line| {

@@ -4,6 +4,8 @@
 mod cloud_login;
 mod examples;
 mod flash_sales;
+#[cfg(feature = "cron")]
+mod jobs;
 mod recipes;
 
 use std::{fs, path::Path};
