@@ -35,8 +35,10 @@ jobs:
           # A called workflow sees the event of its caller, which is the push of a tag.
           IS_FULL: ${{ github.ref_type == 'tag' || github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' }}
           IS_WEEKLY: ${{ github.event_name == 'schedule' }}
+          IS_PULL_REQUEST: ${{ github.event_name == 'pull_request' }}
         run: |
           more=
+          if "$IS_PULL_REQUEST"; then more=changes; fi
           if "$IS_FULL"; then more=$(cargo xtask ci --list gate); fi
           if "$IS_WEEKLY"; then more=$(echo "$more"; cargo xtask ci --list weekly; echo soak); fi
           echo "jobs=$(jq -cn --arg more "$more" '[""] + ($more | split("\n"))')" >>"$GITHUB_OUTPUT"
@@ -47,7 +49,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # The empty name is the ordinary run.
+        # The empty name is the ordinary run, which a merge needs. `changes` answers a pull request sooner.
         suite: ${{ fromJSON(needs.plan.outputs.jobs) }}
     runs-on: ubuntu-latest
     timeout-minutes: ${{ matrix.suite == 'soak' && 240 || 90 }}
@@ -77,7 +79,20 @@ jobs:
       # For Redisson.
       - if: matrix.suite == 'full:migration'
         run: apt-get install --yes default-jdk-headless maven
-      - if: matrix.suite != 'soak'
+      # The ordinary run of main fills the cache. Only `changes` reads it, so all others build afresh.
+      - if: matrix.suite == '' || matrix.suite == 'changes'
+        uses: Swatinem/rust-cache@v2
+        with:
+          shared-key: linux
+          cache-directories: |
+            ~/.cache/go-build
+            ~/go/pkg/mod
+          lookup-only: ${{ matrix.suite == '' }}
+          save-if: ${{ github.event_name == 'push' && github.ref == 'refs/heads/main' }}
+      # A pull request is checked out as a merge, whose first parent is its base.
+      - if: matrix.suite == 'changes'
+        run: .ci/run --since HEAD^
+      - if: matrix.suite != 'soak' && matrix.suite != 'changes'
         run: .ci/run ${{ matrix.suite }}
       - if: matrix.suite == 'soak'
         run: cargo xtask soak --minutes 180

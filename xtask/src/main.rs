@@ -85,7 +85,7 @@ usage: cargo xtask TASK
   test [-- ARGS]                 run the basic tests with one server, from PATH or fetched into
                                  target/; ARGS are for the tests, such as a filter
   ci [--install] [SUITE...]      run all suites that a change must pass, or these, side by side
-  ci --since COMMIT              only those that the changes since a commit can affect
+  ci --since COMMIT              a quick check of the changes since a commit
   ci --full                      also the release gate; `ci gate` runs only that
   ci --list                      print the names of the suites instead, also with these options
   soak [--install] [--minutes N] [--seed N] [JOB...]

@@ -36,13 +36,14 @@ pub(crate) fn run() -> Result<(), CommandFailure> {
 }
 
 fn check(sources: &[SourceFile]) -> Vec<Finding> {
-    let one_file: [fn(&SourceFile) -> Vec<Finding>; 9] = [
+    let one_file: [fn(&SourceFile) -> Vec<Finding>; 10] = [
         leftovers::left_over,
         crates::wrong_way,
         crates::features_of_tests,
         docs::silent_about_cancellation,
         docs::lua_without_header,
         docs::unclosed_bold,
+        docs::unsafe_sql,
         shown::elsewhere,
         platforms::scattered,
         registries::named_by_host,

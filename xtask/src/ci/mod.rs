@@ -1,5 +1,6 @@
 //! `cargo xtask ci` runs the suites of [`table`] side by side, and `cargo xtask SUITE` runs one.
 
+mod pages;
 mod runner;
 mod schedule;
 mod selection;
@@ -19,19 +20,26 @@ pub(crate) fn run(args: &[String]) -> Result<(), CommandFailure> {
         [] => selection::all(request.is_full),
         names => selection::named(names)?,
     };
+    let mut deferred = Vec::new();
     if let Some(commit) = request.since {
         let paths = selection::changed_since(commit)?;
         if let Some(path) = selection::unclaimed(&paths) {
             eprintln!("no suite claims {path}, so the change may affect all of them");
         }
-        selection::retain_affected(&mut suites, &paths);
+        deferred = selection::retain_affected(&mut suites, &paths);
         eprintln!("changed files: {}; affected suites: {}", paths.len(), suites.len());
     }
-    if request.only_lists {
+    let result = if request.only_lists {
         suites.iter().for_each(|suite| println!("{}", suite.name));
-        return Ok(());
+        Ok(())
+    } else {
+        runner::run(&selection::with_needs(&suites), request.options)
+    };
+    if !deferred.is_empty() {
+        let names = deferred.join(" ");
+        eprintln!("also affected, but left to the whole run before a merge: {names}");
     }
-    runner::run(&selection::with_needs(&suites), request.options)
+    result
 }
 
 /// Whether a suite or a group has this name.

@@ -10,7 +10,7 @@ use crate::command::{CommandFailure, root, run_quietly};
 /// The suites of the ordinary run, and with `is_full` also those of the gate.
 pub(super) fn all(is_full: bool) -> Vec<&'static Suite> {
     let wanted = |suite: &&Suite| match suite.tier {
-        Tier::First | Tier::Ordinary => true,
+        Tier::First | Tier::Ordinary | Tier::Merge => true,
         Tier::Gate => is_full,
         Tier::Build | Tier::Weekly => false,
     };
@@ -50,19 +50,27 @@ pub(super) fn unclaimed(paths: &[String]) -> Option<&String> {
     paths.iter().find(|path| !SUITES.iter().any(|suite| suite.claims(path)))
 }
 
-/// Keeps the suites that a change of these files can affect.
-pub(super) fn retain_affected(suites: &mut Vec<&'static Suite>, paths: &[String]) {
+/// Keeps the suites that a change of these files can affect, except those that it leaves to the
+/// whole run. Returns the names of the latter.
+pub(super) fn retain_affected(
+    suites: &mut Vec<&'static Suite>,
+    paths: &[String],
+) -> Vec<&'static str> {
     if unclaimed(paths).is_some() {
-        return;
+        return Vec::new();
     }
+    let reads_change = |suite: &Suite| {
+        paths.iter().any(|path| READ_EVERY_FILE.contains(&suite.name) || suite.claims(path))
+    };
     let mut affected = BTreeSet::new();
     for suite in SUITES {
-        let reads = |path: &String| READ_EVERY_FILE.contains(&suite.name) || suite.claims(path);
-        if paths.iter().any(reads) || suite.needs.iter().any(|need| affected.contains(need)) {
+        if reads_change(suite) || suite.needs.iter().any(|need| affected.contains(need)) {
             affected.insert(suite.name);
         }
     }
     suites.retain(|suite| affected.contains(suite.name));
+    let deferred = suites.extract_if(.., |suite| suite.tier == Tier::Merge && !reads_change(suite));
+    deferred.map(|suite| suite.name).collect()
 }
 
 /// The files of the working tree that differ from a commit, including new and deleted ones.
@@ -89,35 +97,55 @@ mod tests {
         suites.iter().map(|suite| suite.name).collect()
     }
 
-    #[test]
-    fn a_document_for_contributors_affects_only_the_suites_that_read_every_file() {
-        assert_eq!(affected_by("docs/contributing/faults.md"), ["check:tidy", "rust:xtask"]);
+    fn deferred_by(path: &str) -> String {
+        retain_affected(&mut all(false), &[path.to_owned()]).join(" ")
     }
 
     #[test]
-    fn a_page_of_the_manual_affects_the_suites_that_run_its_programs() {
-        let affected = affected_by("docs/fencing.md");
-        for name in ["rust:doc", "python:test", "node:test", "go:test"] {
-            assert!(affected.contains(&name), "{name} is not in {affected:?}");
+    fn a_page_without_programs_affects_only_the_suites_that_read_every_file() {
+        for page in ["docs/contributing/faults.md", "docs/faq.md", "docs/zh-CN/faq.md"] {
+            assert_eq!(affected_by(page), ["check:tidy", "rust:xtask"], "{page}");
         }
-        assert!(!affected.contains(&"clients"));
+    }
+
+    #[test]
+    fn a_page_affects_only_the_suites_that_run_its_programs_in_both_translations() {
+        for page in ["docs/node.md", "docs/zh-CN/node.md"] {
+            assert_eq!(affected_by(page), ["check:tidy", "rust:xtask", "node:test"], "{page}");
+        }
+        assert_eq!(affected_by("README.zh-CN.md"), affected_by("README.md"));
     }
 
     #[test]
     fn the_go_client_affects_no_suite_of_another_language() {
-        let mut affected = affected_by("go/lock.go");
-        affected.sort_unstable();
-        let expected =
-            "check:tidy clients compat:go go:fmt go:lint go:test integration:go rust:xtask";
-        assert_eq!(affected.join(" "), expected);
+        let affected = affected_by("go/lock.go").join(" ");
+        assert_eq!(affected, "check:tidy rust:xtask go:fmt go:test go:lint");
+        assert_eq!(deferred_by("go/lock.go"), "clients integration:go compat:go");
+    }
+
+    #[test]
+    fn a_suite_of_the_whole_run_is_kept_for_its_own_tests_programs_and_pages() {
+        for (suite, path) in [
+            ("clients", "testing/system/src/scenarios/mod.rs"),
+            ("clients", "testing/drivers/go/main.go"),
+            ("compat:command", "testing/system/src/releases/mod.rs"),
+            ("compat:python", "testing/system/frozen/a/b.py"),
+            ("integration:go", "testing/go/schedulers_test.go"),
+            ("integration:go", "docs/jobs.md"),
+            ("install:git", "README.md"),
+        ] {
+            assert!(affected_by(path).contains(&suite), "{suite}, {path}");
+        }
     }
 
     #[test]
     fn the_lua_affects_the_suites_that_only_need_an_installed_package() {
-        let affected = affected_by("crates/core/src/script/lib/queue.lua");
-        for name in ["rust:lua", "test", "python:test", "node:test", "go:test", "clients"] {
+        let script = "crates/core/src/script/lib/queue.lua";
+        let affected = affected_by(script);
+        for name in ["rust:lua", "test", "python:test", "node:test", "go:test"] {
             assert!(affected.contains(&name), "{name} is not in {affected:?}");
         }
+        assert!(deferred_by(script).starts_with("install:git compat:command clients"));
     }
 
     #[test]

@@ -27,6 +27,9 @@ pub(super) enum Tier {
     First,
     /// Every run.
     Ordinary,
+    /// Every run, but with `--since` only if a file of its own `reads` has changed. Its builds take
+    /// long, so a change to what it needs is checked by the whole run before a merge.
+    Merge,
     /// Only a run in which another suite needs it.
     Build,
     /// `--full`, which a release must pass.
@@ -60,8 +63,10 @@ impl Suite {
         }
     }
 
+    /// A claim on a page includes its translation.
     pub(super) fn claims(&self, path: &str) -> bool {
-        self.reads.iter().any(|paths| contains(paths, path))
+        let original = path.replace("zh-CN/", "").replace(".zh-CN", "");
+        self.reads.iter().any(|paths| contains(paths, &original))
     }
 }
 

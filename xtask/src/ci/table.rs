@@ -3,8 +3,9 @@
 //! Of the suites that may start, the earliest in the table does. So builds stand before their
 //! users, and long suites before short ones.
 
+use super::pages;
 use super::suite::Load::{Alone, Builds, Busy, Crowds, Waits};
-use super::suite::Tier::{Build, First, Gate, Ordinary, Weekly};
+use super::suite::Tier::{Build, First, Gate, Merge, Ordinary, Weekly};
 use super::suite::{Paths, Suite};
 use crate::install::{MARIADB, POSTGRES, PROMTOOL, TWEMPROXY};
 use crate::test::built::{self, Part};
@@ -16,16 +17,16 @@ use crate::{first_run, frozen, python, soak, stacks, system, test};
 pub(super) const SUITES: &[Suite] = &[
     // These take seconds, and find the most frequent mistakes.
     Suite { name: "check:fmt", tier: First, needs: &[], reads: ALL_RUST, load: Busy, run: checks::fmt },
-    Suite { name: "check:tidy", tier: First, needs: &[], reads: &[FOR_CONTRIBUTORS], load: Busy, run: checks::tidy },
+    Suite { name: "check:tidy", tier: First, needs: &[], reads: &[MANUAL, FOR_CONTRIBUTORS], load: Busy, run: checks::tidy },
     Suite { name: "rust:xtask", tier: First, needs: &[], reads: &[], load: Builds, run: built::of_xtask },
     Suite { name: "go:fmt", tier: First, needs: &[], reads: &[GO, GO_TESTS, DRIVERS, STACKS], load: Busy, run: go::fmt },
-    Suite { name: "python:fmt", tier: First, needs: &[], reads: &[PYTHON, PYTHON_TESTS, DRIVERS, STACKS, MANUAL], load: Busy, run: python::fmt },
+    Suite { name: "python:fmt", tier: First, needs: &[], reads: &[PYTHON, PYTHON_TESTS, DRIVERS, STACKS, TUTORIAL_SHOP], load: Busy, run: python::fmt },
     Suite { name: "build:node", tier: First, needs: &[], reads: &[NODE], load: Busy, run: node::install_tools },
     Suite { name: "node:fmt", tier: First, needs: &["build:node"], reads: &[NODE_TESTS, DRIVERS, STACKS], load: Busy, run: node::fmt },
     Suite { name: "check:page", tier: First, needs: &[], reads: &[COMMAND], load: Busy, run: page::check },
 
     // The README's test command needs no preparation, as on a newcomer's host.
-    Suite { name: "test", tier: Ordinary, needs: &[], reads: &[COMMAND, LIBRARY, TESTKIT, WORLD, COMMAND_TESTS, LIBRARY_TESTS, MANUAL], load: Waits, run: test::basic::run },
+    Suite { name: "test", tier: Ordinary, needs: &[], reads: &[COMMAND, LIBRARY, TESTKIT, WORLD, COMMAND_TESTS, LIBRARY_TESTS, pages::WORLD], load: Waits, run: test::basic::run },
 
     // Programs of the host. `build:servers` has all, and the others spare a suite those that it
     // does not use. A suite that needs only one Redis or Valkey fetches that itself, without root.
@@ -41,35 +42,35 @@ pub(super) const SUITES: &[Suite] = &[
     Suite { name: "build:rust", tier: Build, needs: SERVERS, reads: &[LIBRARY, TESTKIT], load: Builds, run: built::build },
     Suite { name: "install:node", tier: Ordinary, needs: &["build:node"], reads: &[LIBRARY, BRIDGE, README], load: Builds, run: installed::node },
     Suite { name: "build:releases", tier: Build, needs: &["build:system"], reads: &[], load: Builds, run: system::build_releases },
-    Suite { name: "install:git", tier: Ordinary, needs: &[], reads: &[LIBRARY, COMMAND, README], load: Builds, run: installed::command_from_git },
+    Suite { name: "install:git", tier: Merge, needs: &["install:command"], reads: &[README], load: Builds, run: installed::command_from_git },
     Suite { name: "build:go", tier: Build, needs: &[], reads: &[GO], load: Busy, run: go::build },
     Suite { name: "build:optimized", tier: Build, needs: SERVERS, reads: &[LIBRARY, TESTKIT, SYSTEM], load: Builds, run: built::build_optimized },
     Suite { name: "build:stacks", tier: Build, needs: &["build:servers", "build:go"], reads: &[STACKS], load: Busy, run: stacks::build },
     Suite { name: "build:examples", tier: Build, needs: &[], reads: &[LIBRARY, TESTKIT, EXAMPLES, DRIVERS, FROZEN], load: Busy, run: deep::build_examples },
 
     // Tests in real time.
-    Suite { name: "python:test", tier: Ordinary, needs: FOR_PYTHON, reads: &[PYTHON_TESTS, MANUAL], load: Waits, run: python::test },
-    Suite { name: "go:test", tier: Ordinary, needs: &["build:system", "build:go"], reads: &[GO_TESTS, CASES, MANUAL], load: Waits, run: go::test },
-    Suite { name: "rust:library", tier: Ordinary, needs: RUST, reads: &[LIBRARY_TESTS, CASES, MANUAL, SERVICES], load: Crowds, run: |it| built::run(Part::Library, it) },
+    Suite { name: "python:test", tier: Ordinary, needs: FOR_PYTHON, reads: &[PYTHON_TESTS, pages::PYTHON], load: Waits, run: python::test },
+    Suite { name: "go:test", tier: Ordinary, needs: &["build:system", "build:go"], reads: &[GO_TESTS, CASES, pages::GO], load: Waits, run: go::test },
+    Suite { name: "rust:library", tier: Ordinary, needs: RUST, reads: &[LIBRARY_TESTS, CASES, pages::LIBRARY], load: Crowds, run: |it| built::run(Part::Library, it) },
     Suite { name: "rust:alone", tier: Ordinary, needs: RUST, reads: &[COMMAND, COMMAND_TESTS], load: Crowds, run: |it| built::run(Part::Alone, it) },
-    Suite { name: "rust:command", tier: Ordinary, needs: RUST, reads: &[COMMAND, COMMAND_TESTS, MANUAL], load: Waits, run: |it| built::run(Part::Command, it) },
+    Suite { name: "rust:command", tier: Ordinary, needs: RUST, reads: &[COMMAND, COMMAND_TESTS, pages::COMMAND, MONITORING], load: Waits, run: |it| built::run(Part::Command, it) },
     Suite { name: "rust:lua", tier: Ordinary, needs: RUST, reads: &[CORE_TESTS], load: Waits, run: |it| built::run(Part::Lua, it) },
-    Suite { name: "compat:command", tier: Ordinary, needs: &["build:servers", "build:releases", "install:command"], reads: &[], load: Waits, run: system::compat },
-    Suite { name: "node:test", tier: Ordinary, needs: FOR_NODE, reads: &[NODE_TESTS, MANUAL], load: Waits, run: node::test },
-    Suite { name: "clients", tier: Ordinary, needs: WITH_RELEASES, reads: &[DRIVERS], load: Waits, run: system::clients },
-    Suite { name: "rust:unit", tier: Ordinary, needs: RUST, reads: &[COMMAND, BRIDGE, DEMO, SYSTEM, CASES, SEEDS, MANUAL], load: Waits, run: |it| built::run(Part::Unit, it) },
-    Suite { name: "integration:go", tier: Ordinary, needs: FOR_GO_INTEGRATION, reads: &[GO_TESTS, MONITORING, MANUAL], load: Waits, run: go::test_integration },
-    Suite { name: "compat:python", tier: Ordinary, needs: &["build:databases", "build:system", "install:python"], reads: &[FROZEN], load: Waits, run: frozen::python },
-    Suite { name: "compat:go", tier: Ordinary, needs: &["build:databases", "build:system", "build:go"], reads: &[FROZEN, GO_TESTS], load: Waits, run: frozen::go },
-    Suite { name: "compat:node", tier: Ordinary, needs: FOR_NODE, reads: &[FROZEN], load: Waits, run: frozen::node },
+    Suite { name: "compat:command", tier: Merge, needs: &["build:servers", "build:releases", "install:command"], reads: &[SYSTEM], load: Waits, run: system::compat },
+    Suite { name: "node:test", tier: Ordinary, needs: FOR_NODE, reads: &[NODE_TESTS, pages::NODE], load: Waits, run: node::test },
+    Suite { name: "clients", tier: Merge, needs: WITH_RELEASES, reads: &[SYSTEM, DRIVERS], load: Waits, run: system::clients },
+    Suite { name: "rust:unit", tier: Ordinary, needs: RUST, reads: &[COMMAND, BRIDGE, DEMO, SYSTEM, CASES, SEEDS, pages::UNIT], load: Waits, run: |it| built::run(Part::Unit, it) },
+    Suite { name: "integration:go", tier: Merge, needs: FOR_GO_INTEGRATION, reads: &[GO_TESTS, MONITORING, pages::GO_INTEGRATION], load: Waits, run: go::test_integration },
+    Suite { name: "compat:python", tier: Merge, needs: &["build:databases", "build:system", "install:python"], reads: &[FROZEN], load: Waits, run: frozen::python },
+    Suite { name: "compat:go", tier: Merge, needs: &["build:databases", "build:system", "build:go"], reads: &[FROZEN, GO_TESTS], load: Waits, run: frozen::go },
+    Suite { name: "compat:node", tier: Merge, needs: FOR_NODE, reads: &[FROZEN], load: Waits, run: frozen::node },
 
     // Checks, and tests that do not depend on the clock.
     Suite { name: "check:clippy", tier: Ordinary, needs: &[], reads: ALL_RUST, load: Busy, run: checks::clippy },
     Suite { name: "go:lint", tier: Ordinary, needs: &["build:go"], reads: &[GO_TESTS, DRIVERS, STACKS], load: Busy, run: go::lint },
-    Suite { name: "rust:doc", tier: Ordinary, needs: RUST, reads: &[MANUAL], load: Builds, run: built::doc_tests },
-    Suite { name: "python:lint", tier: Ordinary, needs: &["install:python"], reads: &[PYTHON_TESTS, DRIVERS, FROZEN, STACKS, MANUAL], load: Busy, run: python::lint },
+    Suite { name: "rust:doc", tier: Ordinary, needs: RUST, reads: &[pages::DOC_TESTS], load: Builds, run: built::doc_tests },
+    Suite { name: "python:lint", tier: Ordinary, needs: &["install:python"], reads: &[PYTHON_TESTS, DRIVERS, FROZEN, STACKS, TUTORIAL_SHOP], load: Busy, run: python::lint },
     Suite { name: "node:lint", tier: Ordinary, needs: &["build:node"], reads: &[NODE_TESTS, DRIVERS, STACKS], load: Busy, run: node::lint },
-    Suite { name: "compat:rust", tier: Ordinary, needs: &["build:releases"], reads: &[FROZEN], load: Busy, run: frozen::rust },
+    Suite { name: "compat:rust", tier: Merge, needs: &["build:releases"], reads: &[SYSTEM, FROZEN], load: Busy, run: frozen::rust },
     Suite { name: "check:deny", tier: Ordinary, needs: &[], reads: &[LIBRARY, COMMAND, BRIDGE, PYTHON, NODE, DEMO, TOOLS, &["deny.toml"]], load: Busy, run: dependencies::deny },
 
     // The release gate.
@@ -80,7 +81,7 @@ pub(super) const SUITES: &[Suite] = &[
     Suite { name: "full:examples", tier: Gate, needs: &["build:databases", "build:system", "build:examples"], reads: &[], load: Waits, run: deep::examples },
     Suite { name: "full:stacks", tier: Gate, needs: &["build:system", "build:stacks"], reads: &[MANUAL, NODE, BRIDGE], load: Builds, run: stacks::with_slow_builds },
     Suite { name: "rust:models", tier: Gate, needs: OPTIMIZED, reads: &[MODELS], load: Busy, run: |it| built::run(Part::Models, it) },
-    Suite { name: "rust:world", tier: Gate, needs: OPTIMIZED, reads: &[WORLD, MANUAL], load: Busy, run: |it| built::run(Part::World, it) },
+    Suite { name: "rust:world", tier: Gate, needs: OPTIMIZED, reads: &[WORLD, pages::WORLD], load: Busy, run: |it| built::run(Part::World, it) },
     Suite { name: "rust:bench", tier: Gate, needs: OPTIMIZED, reads: &[BENCH, MANUAL, FIGURES], load: Busy, run: |it| built::run(Part::Bench, it) },
     Suite { name: "check:plain", tier: Gate, needs: &[], reads: &[LIBRARY, COMMAND], load: Busy, run: checks::without_features },
     Suite { name: "check:doc", tier: Gate, needs: &[], reads: &[LIBRARY], load: Busy, run: checks::doc },
@@ -189,11 +190,11 @@ const ALL_RUST: &[Paths] = &[
     CORE_TESTS, LIBRARY_TESTS, COMMAND_TESTS, BENCH, MODELS, SYSTEM, TESTKIT, WORLD, DEMO,
 ];
 
-// Documents. Tests run the programs in the manual, and compare its tables with the code.
+// Documents. `pages` says whose programs and tables each suite tests.
 const README: Paths = &["README.md"];
-const MANUAL: Paths = &["README.", "docs/", "!docs/contributing/"];
+const MANUAL: Paths = &["README.md", "docs/", "!docs/contributing/"];
 const FIGURES: Paths = &["docs/contributing/benchmarks."];
-const SERVICES: Paths = &["docs/contributing/services.md"];
+const TUTORIAL_SHOP: Paths = &["docs/examples/shop.py"];
 const MONITORING: Paths = &["examples/monitoring/"];
 const EXAMPLES: Paths = &["examples/postgres/", "examples/service/"];
 const FOR_CONTRIBUTORS: Paths = &[

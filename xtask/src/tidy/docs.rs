@@ -1,4 +1,4 @@
-//! Checks that required documentation exists, and that Markdown can render it.
+//! Checks that required documentation exists, that Markdown can render it, and that its SQL is safe.
 
 use super::{Finding, SourceFile};
 
@@ -52,10 +52,35 @@ pub(super) fn unclosed_bold(source: &SourceFile) -> Vec<Finding> {
 
 const PUNCTUATION: [char; 9] = ['。', '，', '：', '；', '！', '？', '、', '）', '”'];
 
+/// SQL in the manual that updates a row without its fencing token, or stores a lock token. More
+/// people may read the table of a resource than may release the lock.
+pub(super) fn unsafe_sql(source: &SourceFile) -> Vec<Finding> {
+    if !source.is(&["md"]) || source.path.starts_with("docs/contributing/") {
+        return Vec::new();
+    }
+    let mut findings = Vec::new();
+    let mut lines = (1..).zip(source.text.lines().map(str::trim));
+    while let Some((at, _)) = lines.find(|(_, line)| *line == "```sql") {
+        let code = lines.by_ref().map(|(_, line)| line).take_while(|line| *line != "```");
+        let code = code.collect::<Vec<_>>().join(" ");
+        if code.contains("token") || (code.contains("UPDATE") && !code.contains("fence <")) {
+            findings.push(source.finding(at, "this SQL has a lock token, or an unfenced UPDATE"));
+        }
+    }
+    findings
+}
+
 #[cfg(test)]
 mod tests {
-    use super::{lua_without_header, silent_about_cancellation, unclosed_bold};
+    use super::{lua_without_header, silent_about_cancellation, unclosed_bold, unsafe_sql};
     use crate::tidy::testing::{lines, source};
+
+    #[test]
+    fn sql_with_a_token_or_without_a_fence_is_found() {
+        let statements = ["UPDATE a\nWHERE fence < 1", "UPDATE a", "SELECT token", "SELECT 1"];
+        let text = statements.map(|sql| format!("```sql\n{sql}\n```\n")).concat();
+        assert_eq!(lines(&unsafe_sql(&source("docs/a.md", &text))), [5, 8]);
+    }
 
     #[test]
     fn an_async_function_without_cancel_safety_is_found() {

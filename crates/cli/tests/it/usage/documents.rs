@@ -1,4 +1,4 @@
-//! Documents that must agree with the command, and must not show secrets.
+//! Documents that must agree with the command.
 
 use std::{collections::BTreeSet, fs, path::Path};
 
@@ -91,23 +91,5 @@ fn every_member_of_the_json_is_documented() {
         let members = members.iter().filter(|member| member.chars().all(|c| c.is_ascii_graphic()));
         let missing: Vec<_> = members.filter(is_missing).collect();
         assert!(missing.is_empty(), "{document}: {missing:?}");
-    }
-}
-
-/// More people may read the table of a resource than may release the lock.
-#[test]
-fn no_document_stores_a_token() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    let entries = ["docs", "docs/zh-CN"].map(|it| fs::read_dir(root.join(it)).unwrap());
-    let documents = entries.into_iter().flatten().map(|entry| entry.unwrap().path());
-    let documents = documents.filter(|path| path.extension().is_some_and(|ending| ending == "md"));
-    let readmes = ["README.md", "README.zh-CN.md"].map(|name| root.join(name));
-    for path in documents.chain(readmes) {
-        let text = fs::read_to_string(&path).unwrap();
-        let sql = text.split("```sql").skip(1).filter_map(|text| text.split("```").next());
-        for statement in sql {
-            let is_fenced = !statement.contains("UPDATE") || statement.contains("fence <");
-            assert!(!statement.contains("token") && is_fenced, "{}", path.display());
-        }
     }
 }
