@@ -9,14 +9,12 @@ import (
 	"interop/turns"
 )
 
-// The default of tenure's Batcher.
-const maxBatchSize = 100
-
 // Gives the tuned plain lock the batching of tenure's Batcher: a batch is one acquisition, which
 // orders join until it is granted or full.
 type batcher struct {
 	newLock     func() *tuned
 	shop        turns.Shop
+	maxSize     int
 	wait, retry time.Duration
 
 	// Also guards the waiting orders of all batches.
@@ -55,7 +53,7 @@ func (b *batcher) submit(orderID string) (bool, error) {
 func (b *batcher) join(orderID string) *batch {
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
-	if b.open == nil || len(b.open.waiting) == maxBatchSize {
+	if b.open == nil || len(b.open.waiting) == b.maxSize {
 		b.open = &batch{done: make(chan struct{})}
 		go b.run(b.open)
 	}

@@ -2,7 +2,6 @@
 package main
 
 import (
-	"bufio"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -50,7 +49,7 @@ func main() {
 	// each sale, so that no measured hold has to connect.
 	data := sync.OnceValue(func() *redis.Client { return connect(servers)[0] })
 	locks := map[string]lock{}
-	orders := bufio.NewScanner(os.Stdin)
+	orders := turns.Orders()
 	for orders.Scan() {
 		words := strings.Fields(orders.Text())
 		key := words[1]

@@ -20,8 +20,8 @@ func newSeller(name string, newLock func(key string) lock, data *redis.Client) t
 	}
 	return turns.Seller{
 		NewLock: func(key string) turns.SaleLock { return tune(newPlain(key)) },
-		NewBatcher: func(key string, shop turns.Shop, wait, retry time.Duration) turns.Submit {
-			b := &batcher{newLock: func() *tuned { return tune(newPlain(key)) }, shop: shop, wait: wait, retry: retry}
+		NewBatcher: func(key string, shop turns.Shop, maxSize int, wait, retry time.Duration) turns.Submit {
+			b := &batcher{newLock: func() *tuned { return tune(newPlain(key)) }, shop: shop, maxSize: maxSize, wait: wait, retry: retry}
 			return b.submit
 		},
 	}

@@ -1,6 +1,7 @@
 //! The rounds with buyers who arrive at random times, and do not wait for each other.
 
 use std::ops::Range;
+use std::slice;
 use std::time::Duration;
 
 use tenure_system::Program;
@@ -40,7 +41,9 @@ pub(super) fn measure(
         calls.extend(read_calls(&answer, arrivals)?);
     }
     let mut tally = Tally::of(&calls, &measured);
-    check_stock(stage.only()?, &[key], tally.all_sales)?;
+    check_stock(stage.only()?, slice::from_ref(&key), tally.all_sales)?;
+    // The orders of a rush would make the server larger for each later side.
+    stage.only()?.cmd(&["DEL", &format!("{key}:orders")]);
     if tally.sales == 0 {
         return Err("nothing was sold after the warm-up".into());
     }

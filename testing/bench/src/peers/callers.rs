@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tenure_system::Program;
 
-use super::row::{BenchRow, Demand, HOT_PROCESSES, Processes, Rate};
+use super::row::{BenchRow, Demand, HOT_PROCESSES, Processes, RUSH, Rate};
 use crate::Trouble;
 
 #[derive(Clone, Copy, Debug)]
@@ -27,6 +27,7 @@ enum Work {
     Hold { millis: u32 },
     Sell { replicas: u8 },
     Batch { replicas: u8 },
+    LargeBatch { replicas: u8 },
 }
 
 impl Callers {
@@ -89,20 +90,25 @@ impl Callers {
     }
 
     /// The same callers, with one hold for all who wait in a process.
-    pub(super) fn in_batches(self) -> Self {
-        Self { work: Work::Batch { replicas: self.replicas() }, ..self }
+    pub(super) fn in_batches(self, row: BenchRow) -> Self {
+        let replicas = self.replicas();
+        let work =
+            if row == RUSH { Work::LargeBatch { replicas } } else { Work::Batch { replicas } };
+        Self { work, ..self }
     }
 
-    /// The same callers, with a mean pause of 10 ms between two tries.
-    pub(super) fn with_short_pause(self) -> Self {
-        Self { retry_ms: 20, ..self }
+    /// The same callers, with this mean pause between two tries.
+    pub(super) fn with_pause(self, pause_ms: u32) -> Self {
+        Self { retry_ms: 2 * pause_ms, ..self }
     }
 
     /// How many must acknowledge a sale.
     pub(super) fn replicas(self) -> u8 {
         match self.work {
             Work::Hold { .. } => 0,
-            Work::Sell { replicas } | Work::Batch { replicas } => replicas,
+            Work::Sell { replicas } | Work::Batch { replicas } | Work::LargeBatch { replicas } => {
+                replicas
+            }
         }
     }
 
@@ -134,6 +140,7 @@ impl Callers {
             Work::Hold { millis } => format!("hold {millis}"),
             Work::Sell { replicas } => format!("sell {replicas}"),
             Work::Batch { replicas } => format!("batch {replicas}"),
+            Work::LargeBatch { replicas } => format!("large-batch {replicas}"),
         }
     }
 }

@@ -9,7 +9,6 @@ use super::counts::Counts;
 use super::language::{Bilingual, Language};
 use super::record::Record;
 use super::row::BenchRow;
-use super::side::TENURE;
 use super::summary::{price, summary};
 use super::table::table;
 use crate::Trouble;
@@ -96,8 +95,8 @@ fn filled(text: &str, part: impl Fn(&str) -> Result<String, Trouble>) -> Result<
 
 fn part(name: &str, record: &Record, language: Language) -> Result<String, Trouble> {
     match name {
-        "machine" => return Ok(machine(record)),
-        "price" => return Ok(price(record)),
+        "versions" => return Ok(versions(record)),
+        "price" => return price(record),
         "instructions" => return Ok(recorded_counts()?.table()),
         "summary" => {
             let performance = fs::read_to_string(workspace_dir().join(PERFORMANCE))?;
@@ -112,17 +111,9 @@ fn part(name: &str, record: &Record, language: Language) -> Result<String, Troub
     }
 }
 
-fn machine(record: &Record) -> String {
-    let Record { date, processor, processors, system, server, versions, .. } = record;
-    let versions = versions.iter().filter(|(name, _)| *name != TENURE);
-    let versions: Vec<String> =
-        versions.map(|(name, version)| format!("{name} {version}")).collect();
-    let ours = record.versions.get(TENURE).map_or("?", String::as_str);
-    format!(
-        "Measured on {date} with {server}, {processors} processors ({processor}), {system}.\n\
-         Versions: {TENURE} {ours}; {}.",
-        versions.join(", ")
-    )
+fn versions(record: &Record) -> String {
+    let versions = record.versions.iter().map(|(name, version)| format!("{name} {version}"));
+    format!("The other libraries: {}.", versions.collect::<Vec<_>>().join(", "))
 }
 
 /// Where the figures are.
@@ -136,14 +127,17 @@ const END: &str = "<!-- end of figures -->";
 mod tests {
     use super::*;
     use crate::peers::counts::Count;
-    use crate::peers::side::BASELINE;
+    use crate::peers::side::{BASELINE, TENURE, is_ours};
 
     #[test]
     fn the_files_have_all_counts_and_three_rounds_of_each_row() {
         let record = recorded().unwrap();
         for row in BenchRow::ALL {
             let first = row.measures().first().unwrap();
-            let rounds = record.row(row).map_or(0, |row| row.series(first, TENURE).len());
+            let rounds = record.row(row).map_or(0, |row| {
+                let ours = row.ranking(first).into_iter().find(|side| is_ours(side));
+                ours.map_or(0, |side| row.series(first, side).len())
+            });
             assert!(rounds >= 3, "run `cargo xtask bench peers --rows {} --merge`", row.name());
         }
         let counts = recorded_counts().unwrap();
@@ -151,6 +145,17 @@ mod tests {
             let is_complete = counts.get(count, TENURE).is_some()
                 && counts.get(count, BASELINE).is_some() == count.has_baseline();
             assert!(is_complete, "run `cargo xtask bench instructions --rows {}`", count.name());
+        }
+    }
+
+    /// In such a table, every difference would be a tie.
+    #[test]
+    fn no_recorded_control_is_off_by_a_quarter() {
+        let record = recorded().unwrap();
+        for row in BenchRow::ALL {
+            let first = row.measures().first().unwrap();
+            let noise = record.row(row).and_then(|figures| figures.noise(first));
+            assert!(noise.is_none_or(|noise| noise < 1.25), "measure {} again", row.name());
         }
     }
 

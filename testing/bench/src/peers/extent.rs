@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::row::{BenchRow, Demand};
+use super::row::{BenchRow, Demand, RUSH};
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Extent {
@@ -35,6 +35,8 @@ impl Extent {
             BenchRow::Sale(Demand::Workers, _) => (5, 1_000),
             BenchRow::Sale(Demand::Singles, _) => (3, 500),
             BenchRow::Sale(Demand::ManyItems(_), _) => (5, 1_000),
+            // Long enough for a backlog to show.
+            RUSH => (3, 10_000),
             // A p99 needs hundreds of calls.
             BenchRow::Sale(Demand::Buyers(_), _) => (3, 3_000),
             // Each round first takes seconds to build up the overload.

@@ -12,10 +12,11 @@ use super::extent::Extent;
 use super::load::{Load, order_to_share};
 use super::readers;
 use super::record::RowRecord;
-use super::row::{BenchRow, Demand, HOT_PROCESSES};
+use super::row::{BenchRow, Demand, HOT_PROCESSES, RUSH};
 use super::sale;
 use super::side::{Side, batched, is_ours};
 use super::stage::{Stage, server_name};
+use super::variant::Variant;
 use crate::Trouble;
 use crate::figures::{median, millis, number, quantile};
 use crate::process::{resident_mib, scheduled_time};
@@ -28,12 +29,15 @@ pub(super) fn measure(row: BenchRow, sides: &[Side], extent: Extent) -> Result<R
     let mut record = RowRecord::on(server_name(server));
     let mut entrants = Vec::new();
     for side in sides.iter().filter(|side| side.takes_part_in(row)) {
-        match Entrant::start(row, *side, &stage, extent) {
-            Ok(entrant) => entrants.push(entrant),
-            Err(trouble) => record.fail(side.name(), &trouble),
+        // With one order in each hold, no lock would serve a hundredth of the rush.
+        if row != RUSH {
+            match Entrant::start(row, *side, &stage, extent) {
+                Ok(entrant) => entrants.push(entrant),
+                Err(trouble) => record.fail(side.name(), &trouble),
+            }
         }
         let Some(name) = batched(side.name(), row) else { continue };
-        let callers = Callers::of(row).ok_or("no callers")?.in_batches();
+        let callers = Callers::of(row).ok_or("no callers")?.in_batches(row);
         match Entrant::start_callers(name, callers, *side, &stage, extent) {
             Ok(entrant) => entrants.push(entrant),
             Err(trouble) => record.fail(name, &trouble),
@@ -110,8 +114,8 @@ impl Entrant {
         stage: &Stage,
         extent: Extent,
     ) -> Result<Self, Trouble> {
-        if matches!(side, Side::TunedShortPause(_)) {
-            callers = callers.with_short_pause();
+        if let Side::Variant(_, Variant { pause_ms: Some(pause_ms), .. }) = side {
+            callers = callers.with_pause(pause_ms);
         }
         let port = stage.network.as_ref().ok_or("no proxy")?.port();
         let ttl = if callers.replicas() > 0 { FAILOVER_TTL } else { TTL };

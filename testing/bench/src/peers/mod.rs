@@ -14,6 +14,7 @@ mod language;
 mod load;
 mod measure;
 mod network;
+mod origin;
 mod readers;
 mod record;
 mod row;
@@ -24,6 +25,7 @@ mod storage;
 mod summary;
 mod table;
 mod targets;
+mod variant;
 mod verdict;
 
 use std::thread;
@@ -38,9 +40,11 @@ use self::choice::Choice;
 use self::extent::Extent;
 use self::language::Language;
 use self::measure::measure;
+use self::origin::Origin;
 use self::record::{Record, RowRecord};
 use self::row::BenchRow;
-use self::side::{BASELINE, GO_REDIS, Side, is_ours};
+use self::side::{BASELINE, Side, is_ours};
+use self::variant::{GO_REDIS, Variant};
 use crate::{BenchResult, Trouble};
 
 /// Measures the rows. A full run of all rows and libraries writes the file of figures, and the
@@ -82,7 +86,7 @@ pub(crate) fn run(words: &[String]) -> Result<BenchResult, Trouble> {
     }
     sides.extend(theirs.chain(control));
     if let Some(&go_redis) = peers.iter().find(|peer| peer.name == GO_REDIS) {
-        sides.extend([Side::Tuned(go_redis), Side::TunedShortPause(go_redis)]);
+        sides.extend(Variant::ALL.map(|variant| Side::Variant(go_redis, variant)));
     }
     let earlier = Before::ALL.into_iter().filter(|before| before.command().is_some());
     sides.extend(earlier.map(Side::Before));
@@ -92,7 +96,6 @@ pub(crate) fn run(words: &[String]) -> Result<BenchResult, Trouble> {
     let path = if is_published { documents::FIGURES } else { LAST_RUN };
     let mut record = Record::begin(&peers)?;
     let mut file = if is_merged { documents::recorded()? } else { Record::begin(&peers)? };
-    file.ensure_comparable(&record)?;
     println!("the figures go to {path}");
     let mut failed = Vec::new();
     for &row in chosen {
@@ -145,6 +148,7 @@ fn measure_and_print(row: BenchRow, sides: &[Side], extent: Extent) -> Result<Ro
         let row = scope.spawn(|| measure(row, sides, extent));
         row.join().map_err(|_| "the benchmark panicked")?
     })?;
+    figures.origin = Origin::here()?;
     println!("\n{}, measured in {:.0?}\n", row.name(), began.elapsed());
     println!("{}", table::table(row, &figures, Language::English));
     for before in Before::ALL {

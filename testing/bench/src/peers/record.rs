@@ -2,79 +2,35 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::process::Command;
-use std::{fs, thread};
 
 use serde::{Deserialize, Serialize};
 use serde_json::ser::{Formatter, PrettyFormatter, Serializer};
 use tenure_system::Peer;
-use tenure_testkit::Server;
 
-use super::row::{BenchRow, Better, Measure, NEWEST_VALKEY};
-use super::side::{BASELINE, CONTROL, TENURE, is_ours};
-use super::stage::server_name;
+use super::origin::Origin;
+use super::row::{BenchRow, Better, Measure};
+use super::side::{BASELINE, CONTROL, is_ours};
 use crate::Trouble;
 use crate::figures::median;
 
-/// All figures of a run, and what they were measured on.
+/// All figures of a run, or of the file.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Record {
-    pub(super) date: String,
-    pub(super) processor: String,
-    pub(super) processors: usize,
-    pub(super) system: String,
-    pub(super) server: String,
+    /// Those of the other libraries, by their names.
     pub(super) versions: BTreeMap<String, String>,
     /// By the names of the rows.
     pub(super) rows: BTreeMap<String, RowRecord>,
 }
 
 impl Record {
-    /// A record of this machine without figures.
+    /// A record of these libraries without figures.
     pub(super) fn begin(peers: &[Peer]) -> Result<Self, Trouble> {
-        let processors = fs::read_to_string("/proc/cpuinfo")?;
-        let model = processors.lines().find_map(|line| line.strip_prefix("model name"));
-        let kernel = output("uname", "-r")?;
-        let ours = (TENURE.to_owned(), env!("CARGO_PKG_VERSION").to_owned());
-        let theirs = peers.iter().map(|peer| Ok((peer.name.to_owned(), peer.version()?)));
-        Ok(Self {
-            date: output("date", "+%F")?,
-            processor: model.unwrap_or("?").trim_start_matches([' ', '\t', ':']).to_owned(),
-            processors: thread::available_parallelism()?.get(),
-            system: format!("Linux {}", kernel.split('-').next().unwrap_or_default()),
-            server: server_name(&Server::start(NEWEST_VALKEY)),
-            versions: theirs.chain([Ok(ours)]).collect::<Result<_, Trouble>>()?,
-            rows: BTreeMap::new(),
-        })
-    }
-
-    /// Fails unless the figures of `run` may stand under this record's description of the machine.
-    pub(super) fn ensure_comparable(&self, run: &Self) -> Result<(), Trouble> {
-        let setting = |of: &Self| {
-            let Self { processors, processor, system, server, .. } = of;
-            // A library that only one of them has cannot differ.
-            let mut versions = of.versions.clone();
-            versions.retain(|name, _| self.versions.contains_key(name));
-            versions.retain(|name, _| run.versions.contains_key(name));
-            // A release measures only the rows that it can have changed.
-            versions.remove(TENURE);
-            let versions = versions.iter().map(|(name, version)| format!(", {name} {version}"));
-            let versions: String = versions.collect();
-            format!("{processors} processors ({processor}), {system}, {server}{versions}")
-        };
-        let recorded = setting(self);
-        let present = setting(run);
-        if recorded == present {
-            return Ok(());
-        }
-        Err(format!("the file is of {recorded}, and this is {present}; measure all rows").into())
+        let versions = peers.iter().map(|peer| Ok((peer.name.to_owned(), peer.version()?)));
+        Ok(Self { versions: versions.collect::<Result<_, Trouble>>()?, rows: BTreeMap::new() })
     }
 
     /// Takes over the rows of a later run, and keeps the others that still exist.
     pub(super) fn merge(&mut self, run: &Self) {
-        if !self.date.contains(&run.date) {
-            self.date = format!("{}, {}", self.date, run.date);
-        }
         for (name, version) in &run.versions {
             let listed = self.versions.entry(name.clone()).or_insert_with(|| version.clone());
             if !listed.split(", ").any(|earlier| earlier == version) {
@@ -99,15 +55,11 @@ impl Record {
     }
 }
 
-fn output(program: &str, argument: &str) -> Result<String, Trouble> {
-    let output = Command::new(program).arg(argument).output()?;
-    Ok(String::from_utf8(output.stdout)?.trim().to_owned())
-}
-
 /// The figures of one row.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct RowRecord {
+    pub(super) origin: Origin,
     /// The product and its version.
     pub(super) server: String,
     /// The time of a `PING` through the delaying proxy, after each round.
@@ -237,7 +189,7 @@ pub(super) enum Difference {
 }
 
 /// The largest factor between two sides that overlapping ranges make a tie.
-pub(super) const SMALL_FACTOR: f64 = 1.1;
+const SMALL_FACTOR: f64 = 1.1;
 
 /// The larger of two figures divided by the smaller, from their ratio.
 fn factor(ratio: f64) -> f64 {
@@ -276,6 +228,7 @@ impl Formatter for LinePerSeries {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::peers::side::TENURE;
 
     #[test]
     fn ratios_are_taken_within_rounds_and_the_best_side_is_first() {
@@ -330,44 +283,16 @@ mod tests {
     }
 
     #[test]
-    fn a_merge_keeps_the_other_rows_and_needs_the_same_machine_and_versions() {
-        let record = |row: BenchRow, date: &str, version: &str| Record {
-            date: date.to_owned(),
+    fn a_merge_keeps_the_other_rows_and_lists_each_version_once() {
+        let record = |row: &str, version: &str| Record {
             versions: [(BASELINE.to_owned(), version.to_owned())].into(),
-            rows: [(row.name().to_owned(), RowRecord::default())].into(),
-            ..Record::default()
+            rows: [(row.to_owned(), RowRecord::default())].into(),
         };
-        let mut file = record(BenchRow::Pairs, "Monday", "1");
-        file.rows.insert("unknown".to_owned(), RowRecord::default());
-        let run = record(BenchRow::Readers, "Friday", "1");
-        file.ensure_comparable(&run).unwrap();
-        file.merge(&run);
+        let mut file = record("unknown", "1");
+        file.merge(&record("pairs", "2"));
+        file.merge(&record("readers", "2"));
         assert_eq!(file.rows.keys().collect::<Vec<_>>(), ["pairs", "readers"]);
-        assert_eq!(file.date, "Monday, Friday");
-        assert!(file.ensure_comparable(&record(BenchRow::Readers, "Friday", "2")).is_err());
-        assert!(file.ensure_comparable(&Record { processors: 64, ..run }).is_err());
-    }
-
-    #[test]
-    fn a_merge_lists_each_version_of_tenure_once() {
-        let mut file = Record::default();
-        for version in ["1", "2", "2"] {
-            let versions = [(TENURE.to_owned(), version.to_owned())].into();
-            let run = Record { versions, ..Record::default() };
-            file.ensure_comparable(&run).unwrap();
-            file.merge(&run);
-        }
-        assert_eq!(file.versions[TENURE], "1, 2");
-    }
-
-    #[test]
-    fn a_merge_may_add_a_library() {
-        let mut file = Record::default();
-        let versions = [("new".to_owned(), "1".to_owned())].into();
-        let run = Record { versions, ..Record::default() };
-        file.ensure_comparable(&run).unwrap();
-        file.merge(&run);
-        assert_eq!(file.versions, run.versions);
+        assert_eq!(file.versions[BASELINE], "1, 2");
     }
 
     #[test]

@@ -76,6 +76,8 @@ pub(super) enum Rate {
     Half,
     FourFifths,
     OneAndAHalf,
+    /// So fast that only large batches keep up.
+    Rush,
 }
 
 impl Rate {
@@ -85,6 +87,7 @@ impl Rate {
             Self::Half => 150,
             Self::FourFifths => 240,
             Self::OneAndAHalf => 450,
+            Self::Rush => 50_000,
         }
     }
 }
@@ -116,13 +119,14 @@ pub(super) const CROWD_SLOW_DISK: BenchRow = BenchRow::Sale(Demand::Crowd, Stora
 pub(super) const CROWD_REPLICAS: BenchRow = BenchRow::Sale(Demand::Crowd, Storage::Replicas);
 pub(super) const BUYERS_240: BenchRow =
     BenchRow::Sale(Demand::Buyers(Rate::FourFifths), Storage::FastDisk);
+pub(super) const RUSH: BenchRow = BenchRow::Sale(Demand::Buyers(Rate::Rush), Storage::FastDisk);
 pub(super) const MANY_ITEMS: BenchRow =
     BenchRow::Sale(Demand::ManyItems(Processes::Four), Storage::FastDisk);
 pub(super) const MANY_ITEMS_ONE_PROCESS: BenchRow =
     BenchRow::Sale(Demand::ManyItems(Processes::One), Storage::FastDisk);
 
 impl BenchRow {
-    pub(super) const ALL: [Self; 29] = [
+    pub(super) const ALL: [Self; 30] = [
         SALE_FAST,
         SALE_SLOW_DISK,
         SALE_REPLICAS,
@@ -133,6 +137,7 @@ impl BenchRow {
         Self::Sale(Demand::Buyers(Rate::Half), Storage::FastDisk),
         BUYERS_240,
         Self::Sale(Demand::Buyers(Rate::OneAndAHalf), Storage::FastDisk),
+        RUSH,
         MANY_ITEMS,
         MANY_ITEMS_ONE_PROCESS,
         Self::HotKeyFar,
@@ -173,6 +178,7 @@ impl BenchRow {
             Self::Sale(Demand::Buyers(Rate::Half), _) => "buyers-150",
             Self::Sale(Demand::Buyers(Rate::FourFifths), _) => "buyers-240",
             Self::Sale(Demand::Buyers(Rate::OneAndAHalf), _) => "buyers-450",
+            Self::Sale(Demand::Buyers(Rate::Rush), _) => "rush",
             Self::Sale(Demand::ManyItems(Processes::Four), _) => "many-items",
             Self::Sale(Demand::ManyItems(Processes::One), _) => "many-items-one-process",
             Self::HotKeyFar => "hot-key-far",
@@ -223,6 +229,8 @@ impl BenchRow {
         match self {
             // That is always the deadline.
             Self::Sale(Demand::Crowd, _) => *measure != LONGEST_WAIT,
+            // Per sale, these are too small for the table's digits.
+            RUSH => ![UNKNOWN, REQUESTS, SERVER_PER_SALE].contains(measure),
             Self::Sale(Demand::Buyers(_), _) => *measure != UNKNOWN,
             Self::Sale(..) => !FAILED_CALLS.contains(measure),
             _ => true,
@@ -340,7 +348,7 @@ pub(super) const HOLDS: Measure =
 pub(super) const SALES: Measure =
     only_in_table("sales_per_s", Better::High, Bilingual("sales per second", "每秒成交数"));
 
-const LONGEST_WAIT: Measure =
+pub(super) const LONGEST_WAIT: Measure =
     only_in_table("wait_max_ms", Better::Low, Bilingual("longest wait, ms", "最长等待，ms"));
 
 const TIMEOUTS: Measure = only_in_table(
@@ -368,7 +376,7 @@ const FSYNCS: Measure =
 const REQUESTS: Measure =
     only_in_table("requests", Better::Low, Bilingual("requests per sale", "每笔成交的请求数"));
 
-pub(super) const CALL_P50: Measure =
+const CALL_P50: Measure =
     only_in_table("call_p50_ms", Better::Low, Bilingual("call p50, ms", "调用耗时 p50，ms"));
 
 pub(super) const CALL_P99: Measure =

@@ -8,7 +8,10 @@ use tenure_system::{OURS, OwnClient, Peer, PeerKind, Program, new_key, python_of
 
 use super::before::Before;
 use super::callers::Callers;
-use super::row::{BenchRow, Demand};
+use super::row::{BenchRow, Demand, RUSH};
+use super::variant::{
+    GO_REDIS, GO_REDIS_TUNED, GO_REDIS_TUNED_1MS, GO_REDIS_TUNED_10MS, Variant, library_of,
+};
 use crate::Trouble;
 
 #[derive(Clone, Copy, Debug)]
@@ -20,10 +23,8 @@ pub(super) enum Side {
     Package(OwnClient),
     Before(Before),
     Peer(Peer),
-    /// [`GO_REDIS`] with pipelines in a sale.
-    Tuned(Peer),
-    /// The same with a short pause between two tries.
-    TunedShortPause(Peer),
+    /// [`GO_REDIS`] with other settings.
+    Variant(Peer, Variant),
     /// [`BASELINE`] once more, to show the measurement error.
     Control(Peer),
 }
@@ -36,8 +37,7 @@ impl Side {
             Self::Package(client) => client.name(),
             Self::Peer(peer) => peer.name,
             Self::Before(before) => before.name,
-            Self::Tuned(_) => GO_REDIS_TUNED,
-            Self::TunedShortPause(_) => GO_REDIS_TUNED_10MS,
+            Self::Variant(_, variant) => variant.name,
             Self::Control(_) => CONTROL,
         }
     }
@@ -48,14 +48,14 @@ impl Side {
             Self::Tenure | Self::OnCluster => OURS,
             Self::Package(client) => client.name(),
             Self::Before(before) => before.client.name(),
-            Self::Tuned(_) | Self::TunedShortPause(_) => GO_REDIS_TUNED,
+            Self::Variant(_, variant) => variant.library,
             Self::Peer(peer) | Self::Control(peer) => peer.name,
         }
     }
 
     pub(super) fn takes_part_in(self, row: BenchRow) -> bool {
         let peer = match self {
-            Self::Tenure => return true,
+            Self::Tenure => return row != RUSH,
             Self::OnCluster => return row == BenchRow::Cluster,
             Self::Package(OwnClient::Go) => return row.is_for_go(),
             Self::Package(OwnClient::Node) => return row.is_for_node(),
@@ -64,9 +64,8 @@ impl Side {
             Self::Package(_) => return row.is_for_python(),
             // Each further side makes the rows of a crowd a minute longer.
             Self::Before(_) if matches!(row, BenchRow::Sale(Demand::Crowd, _)) => return false,
-            Self::Tuned(_) if matches!(row, BenchRow::Sale(Demand::Singles, _)) => return false,
-            Self::Before(_) | Self::Tuned(_) => return matches!(row, BenchRow::Sale(..)),
-            Self::TunedShortPause(_) => return row.has_buyers(),
+            Self::Before(_) => return matches!(row, BenchRow::Sale(..)),
+            Self::Variant(_, variant) => return variant.takes_part_in(row),
             Self::Control(_) => return row.has_control(),
             Self::Peer(peer) => peer,
         };
@@ -79,7 +78,8 @@ impl Side {
             BenchRow::Pairs | BenchRow::PairsRedis88 | BenchRow::PairsRedis70 => peer.is_rust(),
             BenchRow::FiveServers | BenchRow::FiveServersPairs => peer.kind == PeerKind::Quorum,
             BenchRow::Sale(..) | BenchRow::SlowServer => match peer.name {
-                BASELINE | GO_REDIS => true,
+                BASELINE => row != RUSH,
+                GO_REDIS => true,
                 REDIS_PY_ASYNCIO => row.is_for_python(),
                 IOREDIS => row.is_for_node(),
                 _ => false,
@@ -93,8 +93,7 @@ impl Side {
     /// Whether its runtime compiles the code while it runs.
     pub(super) fn has_jit(self) -> bool {
         match self {
-            Self::Tenure | Self::OnCluster | Self::Before(_) => false,
-            Self::Tuned(_) | Self::TunedShortPause(_) => false,
+            Self::Tenure | Self::OnCluster | Self::Before(_) | Self::Variant(..) => false,
             Self::Package(client) => client == OwnClient::Node,
             Self::Peer(peer) | Self::Control(peer) => peer.has_jit(),
         }
@@ -106,8 +105,7 @@ impl Side {
             Self::Tenure | Self::OnCluster => Ok(Command::new(env::current_exe()?)),
             Self::Package(client) => client.command(&python_of_peers()),
             Self::Before(before) => before.command().ok_or_else(|| "no program is named".into()),
-            Self::Peer(peer) | Self::Control(peer) => Ok(peer.command()),
-            Self::Tuned(peer) | Self::TunedShortPause(peer) => Ok(peer.command()),
+            Self::Peer(peer) | Self::Control(peer) | Self::Variant(peer, _) => Ok(peer.command()),
         }
     }
 
@@ -164,8 +162,8 @@ pub(super) fn reference(row: BenchRow, side: &str) -> &'static str {
     if !row.is_by_language() {
         return BASELINE;
     }
-    let side = unbatched(side);
-    if TUNED_LOCKS.contains(&side) {
+    let side = library_of(unbatched(side));
+    if side == GO_REDIS_TUNED {
         return GO_REDIS;
     }
     let side = Before::named(side).map_or(side, |before| before.client.name());
@@ -186,26 +184,22 @@ pub(super) fn batched(side: &str, row: BenchRow) -> Option<&'static str> {
     if matches!(demand, Demand::ManyItems(_)) {
         return None;
     }
-    with_batches(side)
-}
-
-/// The name of the same side with a batch of orders in each hold.
-pub(super) fn with_batches(side: &str) -> Option<&'static str> {
     BATCHED_NAMES.into_iter().find(|(ordinary, _)| *ordinary == side).map(|(_, name)| name)
 }
 
 /// The name of the same side with one order in each hold.
-fn unbatched(side: &str) -> &str {
+pub(super) fn unbatched(side: &str) -> &str {
     BATCHED_NAMES.into_iter().find(|(_, name)| *name == side).map_or(side, |(ordinary, _)| ordinary)
 }
 
-const BATCHED_NAMES: [(&str, &str); 6] = [
+const BATCHED_NAMES: [(&str, &str); 7] = [
     (TENURE, BATCHED_RUST),
     (TENURE_ASYNCIO, BATCHED_ASYNCIO),
     (TENURE_GO, BATCHED_GO),
     (TENURE_NODE, BATCHED_NODE),
     (GO_REDIS_TUNED, "go-redis-tuned-batched"),
     (GO_REDIS_TUNED_10MS, "go-redis-tuned-10ms-batched"),
+    (GO_REDIS_TUNED_1MS, "go-redis-tuned-1ms-batched"),
 ];
 
 pub(super) const BATCHED_RUST: &str = "tenure-batched";
@@ -227,8 +221,6 @@ const PLAIN_LOCKS: [(&str, &str); 4] = [
     (TENURE_NODE, IOREDIS),
 ];
 
-const TUNED_LOCKS: [&str; 2] = [GO_REDIS_TUNED, GO_REDIS_TUNED_10MS];
-
 pub(super) const TENURE: &str = "tenure";
 const ON_CLUSTER: &str = "tenure-cluster";
 pub(super) const TENURE_PYTHON: &str = OwnClient::Python.name();
@@ -237,9 +229,6 @@ pub(super) const TENURE_GO: &str = OwnClient::Go.name();
 pub(super) const TENURE_NODE: &str = OwnClient::Node.name();
 pub(super) const IOREDIS: &str = "ioredis";
 pub(super) const REDLOCK: &str = "redlock";
-pub(super) const GO_REDIS: &str = "go-redis";
-pub(super) const GO_REDIS_TUNED: &str = "go-redis-tuned";
-const GO_REDIS_TUNED_10MS: &str = "go-redis-tuned-10ms";
 pub(super) const RUEIDISLOCK: &str = "rueidislock";
 pub(super) const REDSYNC: &str = "redsync";
 pub(super) const REDIS_PY: &str = "redis-py";
@@ -261,9 +250,14 @@ mod tests {
         named(&[name.to_owned()]).unwrap()[0]
     }
 
+    fn tuned() -> Side {
+        let variant = Variant::ALL.into_iter().find(|variant| variant.name == GO_REDIS_TUNED);
+        Side::Variant(peer(GO_REDIS), variant.unwrap())
+    }
+
     #[test]
     fn many_items_have_four_languages_and_the_earlier_builds_but_no_batches() {
-        let mut sides = vec![Side::Tenure, Side::Tuned(peer(GO_REDIS))];
+        let mut sides = vec![Side::Tenure, tuned()];
         sides.extend([OwnClient::Asyncio, OwnClient::Go, OwnClient::Node].map(Side::Package));
         sides.extend(PLAIN_LOCKS.map(|(_, plain)| Side::Peer(peer(plain))));
         sides.extend(Before::ALL.map(Side::Before));
@@ -278,7 +272,7 @@ mod tests {
     #[test]
     fn an_address_has_the_pool_only_for_go_redis_and_the_replicas_only_for_tenure() {
         let address = |side: Side, row| side.address(Callers::of(row).unwrap(), 1);
-        for plain in [Side::Peer(peer(GO_REDIS)), Side::Tuned(peer(GO_REDIS))] {
+        for plain in [Side::Peer(peer(GO_REDIS)), tuned()] {
             assert_eq!(address(plain, MANY_ITEMS_ONE_PROCESS), "127.0.0.1:1?pool_size=64");
             assert_eq!(address(plain, SALE_REPLICAS), "127.0.0.1:1");
         }

@@ -1,9 +1,9 @@
 //! A row of figures as a table in Markdown, and what it shows.
 
 use super::language::{Bilingual, Language};
-use super::record::{Difference, RowRecord, SMALL_FACTOR};
+use super::record::{Difference, RowRecord};
 use super::row::{ALL_CPU_PER_SALE, BenchRow, FAILED_CALLS, Measure};
-use super::side::{BASELINE, CONTROL, TENURE, is_ours, reference};
+use super::side::{BASELINE, TENURE, is_ours, reference};
 use crate::figures::median;
 
 /// The table of a row, with the best side first.
@@ -37,7 +37,7 @@ pub(super) fn table(row: BenchRow, record: &RowRecord, language: Language) -> St
         lines.push(line(&[vec![side.clone()], vec!["–".to_owned(); heads.len() - 1]].concat()));
     }
     lines.push(String::new());
-    lines.extend(round_trip(record, language));
+    lines.push(origin(record, language));
     lines.extend(failed_calls(row, record, language));
     lines.extend(failures(record, language));
     lines.extend(control(record, first, language));
@@ -82,15 +82,17 @@ fn line(cells: &[String]) -> String {
     format!("| {} |", cells.join(" | "))
 }
 
-fn round_trip(record: &RowRecord, language: Language) -> Option<String> {
+/// Where the row was measured, and with which round trip if it has a proxy.
+fn origin(record: &RowRecord, language: Language) -> String {
+    let origin = record.origin.sentence(language);
     if record.round_trip_us.is_empty() {
-        return None;
+        return format!("* {origin}");
     }
     let time = shown(median(record.round_trip_us.iter().copied()));
-    Some(match language {
-        Language::English => format!("* Measured round trip: {time} µs."),
-        Language::Chinese => format!("* 实测往返时间：{time} µs。"),
-    })
+    match language {
+        Language::English => format!("* {origin} A round trip took {time} µs."),
+        Language::Chinese => format!("* {origin}往返时间为 {time} µs。"),
+    }
 }
 
 /// The timeouts and unknown outcomes that no median in the table shows.
@@ -123,20 +125,15 @@ fn failures(record: &RowRecord, language: Language) -> Vec<String> {
 
 /// How much two equal sides differ.
 fn control(record: &RowRecord, measure: &Measure, language: Language) -> Option<String> {
-    let ratio = shown(record.ratio(measure, CONTROL)?);
-    let noise = shown(record.noise(measure)?);
+    let percent = (record.noise(measure)? - 1.0) * 100.0;
     Some(match language {
         Language::English => {
             format!(
-                "* Control, {BASELINE} against itself: {ratio}. A factor up to {noise} is a tie, \
-                 and so is one up to {SMALL_FACTOR} if the ranges overlap."
+                "* Control: two runs of {BASELINE} differ by {percent:.1} % in a typical round."
             )
         }
         Language::Chinese => {
-            format!(
-                "* 对照（{BASELINE} 两次测量之比）：{ratio}。两者之比不超过 {noise} 时记为持平；\
-                 如果两者的范围有重叠，不超过 {SMALL_FACTOR} 也记为持平。"
-            )
+            format!("* 对照：同一轮中，{BASELINE} 的两次测量通常相差 {percent:.1} %。")
         }
     })
 }
@@ -162,7 +159,8 @@ pub(super) fn shown(figure: f64) -> String {
 mod tests {
     use super::*;
     use crate::peers::row::{MANY_ITEMS, SALE_FAST, SALES};
-    use crate::peers::side::{GO_REDIS, TENURE_GO, TENURE_PYTHON};
+    use crate::peers::side::{CONTROL, TENURE_GO, TENURE_PYTHON};
+    use crate::peers::variant::GO_REDIS;
 
     #[test]
     fn a_sale_compares_within_a_language_and_reports_a_single_unknown_outcome() {
@@ -217,6 +215,6 @@ mod tests {
         let table = table(row, &figures, Language::English);
         assert!(table.contains("| **tenure-python** | 3.00 | 3.00–3.00 | 1.50 |"), "{table}");
         assert!(table.contains("| **tenure** | 1.90 | 1.90–1.90 | tie (0.95) |"), "{table}");
-        assert!(table.contains("A factor up to 1.10 is a tie, and"), "{table}");
+        assert!(table.contains("redis-rs differ by 10.0 % in"), "{table}");
     }
 }

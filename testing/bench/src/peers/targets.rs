@@ -7,11 +7,12 @@ use super::row::{
     SCRIPTS, SERVER_PER_PAIR, UNKNOWN, WAIT_P99,
 };
 use super::side::{
-    BASELINE, BATCHED_ASYNCIO, BATCHED_GO, BATCHED_NODE, BATCHED_RUST, GO_REDIS, IOREDIS, REDIS_PY,
+    BASELINE, BATCHED_ASYNCIO, BATCHED_GO, BATCHED_NODE, BATCHED_RUST, IOREDIS, REDIS_PY,
     REDIS_PY_ASYNCIO, REDLOCK, REDSYNC, RUEIDISLOCK, TENURE, TENURE_ASYNCIO, TENURE_GO,
     TENURE_NODE, TENURE_PYTHON,
 };
 use super::table::shown;
+use super::variant::GO_REDIS;
 
 /// Prints the targets of the rows that were measured, and returns whether all are met.
 pub(super) fn are_met(run: &Record) -> bool {

@@ -2,16 +2,18 @@
 
 use super::record::Record;
 use super::row::{BenchRow, Better};
-use super::side::{BASELINE, CONTROL, TENURE};
+use super::side::{BASELINE, TENURE};
 use super::table::shown;
 use crate::BenchResult;
 
 /// Whether two equal sides have about equal figures in each row that allows it.
 pub(super) fn is_reliable(record: &Record) -> bool {
     let mut is_reliable = true;
-    for (row, ratio) in ratios(record, CONTROL).filter(|(row, _)| row.has_control()) {
-        if !(MIN_CONTROL..=MAX_CONTROL).contains(&ratio) {
-            println!("NO RESULT in {}: {BASELINE} to itself is {}", row.name(), shown(ratio));
+    for row in BenchRow::ALL {
+        let noise = record.row(row).and_then(|figures| figures.noise(row.measures().first()?));
+        if let Some(noise) = noise.filter(|noise| *noise > MAX_NOISE) {
+            let name = row.name();
+            println!("NO RESULT in {name}: {BASELINE} differs from itself {} times", shown(noise));
             is_reliable = false;
         }
     }
@@ -21,8 +23,8 @@ pub(super) fn is_reliable(record: &Record) -> bool {
 /// Compares the ratios of tenure to the baseline with those in the file.
 pub(super) fn compare(run: &Record, recorded: &Record) -> BenchResult {
     let mut result = BenchResult::Pass;
-    for (row, before) in ratios(recorded, TENURE).filter(|(row, _)| row.has_control()) {
-        let Some((_, ratio)) = ratios(run, TENURE).find(|(of, _)| *of == row) else { continue };
+    for (row, before) in ratios(recorded).filter(|(row, _)| row.has_control()) {
+        let Some((_, ratio)) = ratios(run).find(|(of, _)| *of == row) else { continue };
         let slower = match row.measures().first().map(|first| first.better) {
             Some(Better::High) => before / ratio,
             _ if row == BenchRow::CycleApart => ratio / before.max(CYCLE_ON_A_FAST_HOST),
@@ -41,16 +43,15 @@ pub(super) fn compare(run: &Record, recorded: &Record) -> BenchResult {
     result
 }
 
-/// The ratio of a side to the baseline in each row that has one.
-fn ratios(record: &Record, side: &'static str) -> impl Iterator<Item = (BenchRow, f64)> {
-    BenchRow::ALL
-        .into_iter()
-        .filter_map(move |row| Some((row, record.row(row)?.ratio(row.measures().first()?, side)?)))
+/// The ratio of tenure to the baseline in each row that has one.
+fn ratios(record: &Record) -> impl Iterator<Item = (BenchRow, f64)> {
+    BenchRow::ALL.into_iter().filter_map(move |row| {
+        Some((row, record.row(row)?.ratio(row.measures().first()?, TENURE)?))
+    })
 }
 
-/// The permitted difference between two equal sides.
-const MIN_CONTROL: f64 = 0.9;
-const MAX_CONTROL: f64 = 1.1;
+/// The permitted factor between two equal sides in a typical round.
+const MAX_NOISE: f64 = 1.1;
 
 /// A wide margin, since short runs vary.
 const MAX_SLOWER: f64 = 2.0;
@@ -63,6 +64,7 @@ const CYCLE_ON_A_FAST_HOST: f64 = 1.5;
 mod tests {
     use super::*;
     use crate::peers::record::RowRecord;
+    use crate::peers::side::CONTROL;
 
     /// A run in which the sides have these figures.
     fn run(row: BenchRow, sides: [(&str, f64); 3]) -> Record {

@@ -2,7 +2,6 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -74,7 +73,7 @@ type order struct {
 func read(orders chan<- order) {
 	defer close(orders)
 	cancelLast := func() {}
-	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+	for lines := turns.Orders(); lines.Scan(); {
 		if lines.Text() == "cancel" {
 			cancelLast()
 			continue

@@ -19,7 +19,7 @@ func (p *program) newSaleLock(key string) turns.SaleLock {
 	return &inSale{lock: p.client.Lock(key, p.options)}
 }
 
-func (p *program) newBatcher(key string, shop turns.Shop, wait, _ time.Duration) turns.Submit {
+func (p *program) newBatcher(key string, shop turns.Shop, maxSize int, wait, _ time.Duration) turns.Submit {
 	batcher := &tenure.Batcher[string, struct{}, bool]{
 		Lock: func(key string) *tenure.Lock { return p.client.Lock(key, p.options) },
 		Work: func(ctx context.Context, guard *tenure.Guard, _ string, orders []tenure.Order[struct{}]) (map[string]bool, error) {
@@ -31,7 +31,8 @@ func (p *program) newBatcher(key string, shop turns.Shop, wait, _ time.Duration)
 			}
 			return sold, deduct(ctx, guard, shop, orderIDs)
 		},
-		Wait: wait,
+		Wait:    wait,
+		MaxSize: maxSize,
 	}
 	return func(orderID string) (bool, error) {
 		isSold, err := batcher.Submit(context.Background(), key, orderID, struct{}{})

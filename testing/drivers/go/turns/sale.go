@@ -25,7 +25,7 @@ type Submit func(orderID string) (bool, error)
 type Seller struct {
 	NewLock func(key string) SaleLock
 	// NewBatcher is nil for a library without batches.
-	NewBatcher func(key string, shop Shop, wait, retry time.Duration) Submit
+	NewBatcher func(key string, shop Shop, maxSize int, wait, retry time.Duration) Submit
 }
 
 // Shop names the keys of a sale's data, and how many replicas must confirm a write.
@@ -85,6 +85,9 @@ type terms struct {
 // A saleCall also reports when its wait ended.
 type saleCall func() (isHeld bool, answered time.Time, err error)
 
+// The most orders in a batch, by the name of the work. The smaller is the default of tenure's Batcher.
+var batchSizes = map[string]int{"batch": 100, "large-batch": 1000}
+
 // Returns a function that makes the call of each caller.
 func (t terms) calls(seller Seller, key, work, amount string) (func() saleCall, error) {
 	shop := Shop{Stock: key + ":stock", Orders: key + ":orders", Replicas: number(amount)}
@@ -98,8 +101,8 @@ func (t terms) calls(seller Seller, key, work, amount string) (func() saleCall, 
 	case work == "sell":
 		sell := func(l SaleLock) error { return l.Deduct(shop, rand.Text()) }
 		return func() saleCall { return t.alone(seller.NewLock(key), sell) }, nil
-	case work == "batch" && seller.NewBatcher != nil:
-		submit := seller.NewBatcher(key, shop, t.wait, t.retry)
+	case batchSizes[work] > 0 && seller.NewBatcher != nil:
+		submit := seller.NewBatcher(key, shop, batchSizes[work], t.wait, t.retry)
 		return func() saleCall { return inBatch(submit) }, nil
 	default:
 		return nil, fmt.Errorf("unknown work %s", work)

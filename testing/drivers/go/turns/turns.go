@@ -2,8 +2,11 @@
 package turns
 
 import (
+	"bufio"
 	"context"
 	"fmt"
+	"math"
+	"os"
 	"strconv"
 	"strings"
 	"sync"
@@ -12,6 +15,13 @@ import (
 
 	"github.com/redis/go-redis/v9"
 )
+
+// Orders reads the lines of the standard input. One with the buyers of a rush has megabytes.
+func Orders() *bufio.Scanner {
+	lines := bufio.NewScanner(os.Stdin)
+	lines.Buffer(nil, math.MaxInt)
+	return lines
+}
 
 // Lock belongs to one worker.
 type Lock interface {
