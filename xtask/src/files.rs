@@ -43,6 +43,18 @@ pub(crate) fn sources() -> Result<Vec<SourceFile>, CommandFailure> {
         .collect())
 }
 
+/// The blocks of code in one language of a Markdown text, each with the line of its opening fence.
+pub(crate) fn code_blocks(text: &str, language: &str) -> Vec<(usize, String)> {
+    let opening = format!("```{language}");
+    let mut blocks = Vec::new();
+    let mut lines = (1..).zip(text.lines());
+    while let Some((fence, _)) = lines.find(|(_, line)| line.trim() == opening) {
+        let code = lines.by_ref().map(|(_, line)| line).take_while(|line| line.trim() != "```");
+        blocks.push((fence, code.collect::<Vec<_>>().join("\n")));
+    }
+    blocks
+}
+
 /// The rest of the first line of a file that has this start.
 pub(crate) fn value<'a>(sources: &'a [SourceFile], path: &str, start: &str) -> Option<&'a str> {
     let source = sources.iter().find(|source| source.path == path)?;

@@ -7,7 +7,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::command::{CommandFailure, root};
-use crate::files::write;
+use crate::files::{code_blocks, write};
 
 /// Returns the module's directory.
 pub(super) fn write_module() -> Result<PathBuf, CommandFailure> {
@@ -46,10 +46,7 @@ fn read_snippets(page: &Path) -> Result<Vec<String>, CommandFailure> {
 /// Each begins with a directive, by which Go's messages name the line in the page.
 fn snippets(page: &Path, text: &str) -> Vec<String> {
     let mut found = Vec::new();
-    let mut lines = (1..).zip(text.lines());
-    while let Some((fence, _)) = lines.find(|(_, line)| *line == "```go") {
-        let code = lines.by_ref().map(|(_, line)| line).take_while(|line| *line != "```");
-        let code = code.collect::<Vec<_>>().join("\n");
+    for (fence, code) in code_blocks(text, "go") {
         found.push(format!("//line {}:{}\n{code}\n", page.display(), fence + 1));
     }
     found

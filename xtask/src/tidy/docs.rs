@@ -1,6 +1,7 @@
 //! Checks that required documentation exists, that Markdown can render it, and that its SQL is safe.
 
 use super::{Finding, SourceFile};
+use crate::files::code_blocks;
 
 /// Public async functions of the library without a section on cancel safety.
 pub(super) fn silent_about_cancellation(source: &SourceFile) -> Vec<Finding> {
@@ -59,10 +60,7 @@ pub(super) fn unsafe_sql(source: &SourceFile) -> Vec<Finding> {
         return Vec::new();
     }
     let mut findings = Vec::new();
-    let mut lines = (1..).zip(source.text.lines().map(str::trim));
-    while let Some((at, _)) = lines.find(|(_, line)| *line == "```sql") {
-        let code = lines.by_ref().map(|(_, line)| line).take_while(|line| *line != "```");
-        let code = code.collect::<Vec<_>>().join(" ");
+    for (at, code) in code_blocks(&source.text, "sql") {
         if code.contains("token") || (code.contains("UPDATE") && !code.contains("fence <")) {
             findings.push(source.finding(at, "this SQL has a lock token, or an unfenced UPDATE"));
         }
