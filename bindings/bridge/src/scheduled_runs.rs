@@ -42,7 +42,7 @@ impl ScheduledRuns {
 
     /// Returns a call that waits for the next run, whose result is that of [`Lock::once`]. It fails
     /// as closed after [`ScheduledRuns::stop`], and once the client is closed. Cancelling the call
-    /// ends the runs for good.
+    /// makes all later calls fail as closed too.
     pub fn next(&self) -> Call<Value> {
         let state = Arc::clone(&self.state);
         let engine = Arc::clone(&self.engine);

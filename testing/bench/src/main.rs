@@ -19,11 +19,11 @@
 //! `list` lists locks among many other keys and among none, on its own server and its own cluster.
 //!
 //! `peers` compares tenure with the lock libraries of `testing/drivers/`, on the newest Valkey, for about
-//! 40 minutes. A run of all of them writes `docs/figures/peers.json` row by row, and then the documents
+//! 50 minutes. A run of all of them writes `docs/figures/peers.json` row by row, and then the documents
 //! and charts that are made from it; `--documents` writes only these. A run with `--quick`, `--rows`
 //! or the names of some peers writes `target/peers.json`, and compares ratios with the first file,
 //! which also has the names of the rows. With `--merge`, the figures of the rows replace those in
-//! that file, if it is of the same machine. So it also completes a run that was interrupted.
+//! that file, each with its release and host. So it also completes a run that was interrupted.
 //! Beside a library for Python, most rows also have tenure's Python package.
 //! It is built for that, unless `TENURE_WHEEL` names an optimized wheel.
 //! Likewise for the Node.js package, unless `TENURE_NODE_PACKAGE` names an optimized build.

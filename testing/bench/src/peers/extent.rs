@@ -20,7 +20,7 @@ pub(super) struct Extent {
 }
 
 impl Extent {
-    /// All rows together take about 40 minutes. The speed of a machine changes within seconds, so
+    /// All rows together take about 50 minutes. The speed of a machine changes within seconds, so
     /// many short rounds give better ratios than a few long ones.
     pub(super) fn full(row: BenchRow) -> Self {
         let (rounds, millis) = match row {
