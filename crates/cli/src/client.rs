@@ -2,7 +2,7 @@
 
 use std::ffi::OsStr;
 
-use tenure::{Client, ClientBuilder, Lock, Share};
+use tenure::{Client, Lock, Share, options::ClientBuilder};
 
 use crate::{
     args::ServerArgs,

@@ -3,8 +3,10 @@
 use std::{error::Error, io, process::ExitCode};
 
 use tenure::{
-    AcquireError, ConfigError, Holder, InspectError, ListError, NodeError, NodeErrorKind,
-    ReleaseError,
+    Holder,
+    error::{
+        AcquireError, ConfigError, InspectError, ListError, NodeError, NodeErrorKind, ReleaseError,
+    },
 };
 use tenure_core::Shown;
 

@@ -1,7 +1,7 @@
 //! Describes the holder of a lock, and the last run of a job.
 
 use tenure::{
-    Holder, HolderLabel, Inspection, JobState, PastRun, Share, ShareHolder, Shares, TtlLeft,
+    Holder, HolderLabel, Inspection, JobState, Share, ShareHolder, Shares, TtlLeft, job::PastRun,
 };
 
 use crate::{duration::seconds, judgement::Outcome};

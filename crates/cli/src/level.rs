@@ -1,6 +1,6 @@
 //! Describes a server's shortcomings for locks: missing features, and eviction of keys.
 
-use tenure::NodeReport;
+use tenure::inspect::NodeReport;
 
 /// Returns a line for each shortcoming of a server: features that it lacks, or a policy that evicts
 /// keys. Each line begins with the server's name.

@@ -1,6 +1,6 @@
 //! Describes the state of a lock in JSON.
 
-use tenure::{Inspection, JobState, PastRun, Share, Shares, Source};
+use tenure::{Inspection, JobState, Share, Shares, Source, job::PastRun};
 
 use crate::{
     duration::ms,

@@ -4,8 +4,9 @@ use std::{cell::Cell, future::poll_fn, pin::pin, slice, task::Poll, time::Durati
 
 use signal_hook::consts::{SIGCHLD, SIGCONT, SIGTSTP, SIGTTIN, SIGTTOU};
 use tenure::{
-    AcquireError, Client, InspectError, Inspection, Lock, NodeError, NodeErrorKind, NodeReport,
-    TtlLeft,
+    Client, Inspection, Lock, TtlLeft,
+    error::{AcquireError, InspectError, NodeError, NodeErrorKind},
+    inspect::NodeReport,
 };
 
 use crate::{

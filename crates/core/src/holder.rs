@@ -10,7 +10,7 @@ use crate::{Share, Shown};
 /// ```
 /// # use tenure_core as tenure;
 /// assert_eq!(tenure::HolderLabel::new("billing")?.decoded(), "billing");
-/// # Ok::<_, tenure::LabelError>(())
+/// # Ok::<_, tenure::error::LabelError>(())
 /// ```
 // Stored percent-encoded, except for printable ASCII other than `%`.
 #[derive(Clone, PartialEq, Eq, Hash)]

@@ -39,9 +39,10 @@
 //! ```
 
 use crate::{
-    Client, LockOptions, NodeErrorKind,
+    Client, LockOptions,
     blocking::{self, block_on},
     engine::Command,
+    error::NodeErrorKind,
     node::Fault,
 };
 

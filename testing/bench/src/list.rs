@@ -8,7 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use tenure::{ListOptions, LockOptions, blocking::Client};
+use tenure::{LockOptions, blocking::Client, list::ListOptions};
 use tenure_testkit::{Deployment, Server, ServerKind, Setup, raised_at_the_end};
 
 use crate::{

@@ -11,7 +11,7 @@ use redis::sentinel::Sentinel;
 use redis::{AsyncConnectionConfig, Cmd, RedisResult, Value};
 use tenure::data::cmd;
 use tenure::error::{ErrorKind, GuardError};
-use tenure::{Client, LockGuard, ReleaseError};
+use tenure::{Client, LockGuard, error::ReleaseError};
 use tokio::runtime;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;

@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 
 use clap::{Arg, ArgAction, ArgGroup, ArgMatches, Command, value_parser};
-use tenure::{Period, Wait};
+use tenure::{Wait, job::Period};
 
 use super::{
     options, policy,

@@ -9,7 +9,7 @@ use std::{
 };
 
 use clap::{Arg, ArgAction, ArgMatches, Command, parser::ValueSource, value_parser};
-use tenure::{ClientBuilder, Token, Wait};
+use tenure::{Token, Wait, options::ClientBuilder};
 
 use super::heading;
 use crate::{

@@ -8,7 +8,7 @@ use std::{
 };
 
 use clap::{Arg, ArgAction, ArgMatches, Command, parser::ValueSource, value_parser};
-use tenure::{Period, Wait};
+use tenure::{Wait, job::Period};
 
 use super::{
     heading,
@@ -100,7 +100,7 @@ pub(crate) struct JobArgs {
 #[derive(Debug)]
 pub(crate) enum PeriodKind {
     #[cfg(feature = "cron")]
-    Cron(tenure::Calendar),
+    Cron(tenure::job::Calendar),
     Every(Duration),
     Named(String),
 }

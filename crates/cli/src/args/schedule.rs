@@ -3,7 +3,10 @@
 use std::env;
 
 use clap::{ArgMatches, parser::ValueSource};
-use tenure::{Calendar, ConfigError, Period};
+use tenure::{
+    error::ConfigError,
+    job::{Calendar, Period},
+};
 
 use crate::{
     exit,

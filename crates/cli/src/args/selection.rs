@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 
 use clap::{Arg, ArgAction, ArgMatches, value_parser};
-use tenure::{ListOptions, LockKey};
+use tenure::{LockKey, list::ListOptions};
 
 use super::{
     heading,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tenure::{FencingToken, JobState, PastRun};
+use tenure::{FencingToken, JobState, job::PastRun};
 
 use crate::judgement::{Job, Outcome};
 

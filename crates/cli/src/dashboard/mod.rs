@@ -26,7 +26,7 @@ mod watched;
 use std::{io, net::SocketAddr, pin::pin, thread};
 
 use signal_hook::consts::SIGCHLD;
-use tenure::{ListError, LockOptions, doctor};
+use tenure::{LockOptions, doctor, error::ListError};
 use tokio::{
     net::TcpListener,
     runtime::{self, Runtime},

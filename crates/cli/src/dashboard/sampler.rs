@@ -12,7 +12,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use tenure::{Client, ListError, ListOptions, Lock, LockKey};
+use tenure::{Client, Lock, LockKey, error::ListError, list::ListOptions};
 use tokio::time::{sleep, timeout};
 
 use super::{

@@ -2,7 +2,10 @@
 
 use std::time::{Duration, Instant};
 
-use tenure::{Holder, HolderLabel, Inspection, ListedLock, LockKey, LockKind, TtlLeft};
+use tenure::{
+    Holder, HolderLabel, Inspection, LockKey, TtlLeft,
+    list::{ListedLock, LockKind},
+};
 
 use super::{
     election::Election,

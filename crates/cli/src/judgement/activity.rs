@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use tenure::{Inspection, ListedLock};
+use tenure::{Inspection, list::ListedLock};
 
 /// The signs of demand that were observed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

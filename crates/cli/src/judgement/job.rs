@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tenure::{Inspection, JobState, PastRun};
+use tenure::{Inspection, JobState, job::PastRun};
 
 use super::schedule::JobSchedule;
 

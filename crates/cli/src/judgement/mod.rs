@@ -8,7 +8,7 @@ mod activity;
 mod job;
 mod schedule;
 
-use tenure::{Inspection, ListedLock, PastRun};
+use tenure::{Inspection, job::PastRun, list::ListedLock};
 
 pub(crate) use self::{
     activity::{Activity, SECOND_LOOK, was_granted_between, was_granted_within},

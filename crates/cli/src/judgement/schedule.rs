@@ -27,9 +27,9 @@ pub(crate) struct ScheduledRuns {
 impl JobSchedule {
     #[cfg(feature = "cron")]
     pub(crate) fn of(
-        read: &Result<Option<tenure::Schedule>, impl std::error::Error + 'static>,
+        read: &Result<Option<tenure::job::Schedule>, impl std::error::Error + 'static>,
     ) -> Self {
-        let tenure::Schedule { calendar, next, next_in, missed, .. } = match read {
+        let tenure::job::Schedule { calendar, next, next_in, missed, .. } = match read {
             Ok(Some(schedule)) => schedule,
             Ok(None) => return Self::None,
             Err(error) => return Self::Unknown(crate::failure::chain(error)),

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tenure::{Inspection, ListedLock, TtlLeft};
+use tenure::{Inspection, TtlLeft, list::ListedLock};
 
 use crate::{
     args::Prefix,

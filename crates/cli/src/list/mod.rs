@@ -7,7 +7,7 @@ mod table;
 
 use std::io::{self, IsTerminal as _};
 
-use tenure::{ListError, ListedLock, blocking::Client};
+use tenure::{blocking::Client, error::ListError, list::ListedLock};
 
 use self::{progress::ProgressLine, second_look::SecondLook, table::Table};
 use crate::{

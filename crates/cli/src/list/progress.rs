@@ -8,7 +8,7 @@ use std::{
 };
 
 use rustix::fs::{FileType, fstat};
-use tenure::ListProgress;
+use tenure::list::ListProgress;
 
 use crate::system::{Standard, block_terminal_stops};
 

@@ -2,7 +2,10 @@
 
 use std::{collections::BTreeMap, thread};
 
-use tenure::{ListOptions, ListedLock, blocking::Client};
+use tenure::{
+    blocking::Client,
+    list::{ListOptions, ListedLock},
+};
 
 use crate::judgement::{Judgement, SECOND_LOOK, was_granted_between, was_granted_within};
 

@@ -2,7 +2,10 @@
 
 use std::time::{Duration, SystemTime};
 
-use tenure::{Client, Lock, Once, PastRun, PeriodRun};
+use tenure::{
+    Client, Lock,
+    job::{Once, PastRun, PeriodRun},
+};
 
 use super::utc;
 use crate::{

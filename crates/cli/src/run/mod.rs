@@ -23,8 +23,8 @@ use std::{
 
 use signal_hook::consts::{SIGCONT, SIGINT, SIGTSTP, SIGTTIN, SIGTTOU};
 use tenure::{
-    Client, Lease, Lock, LockKey, LockOptions, LockSet, Loss, LossReason, NodeError, ReleaseError,
-    RenewalFailure,
+    Client, Lease, Lock, LockKey, LockOptions, LockSet, LossReason,
+    error::{Loss, NodeError, ReleaseError, RenewalFailure},
 };
 
 use self::{

@@ -2,7 +2,10 @@
 
 use std::{pin::Pin, time::Duration};
 
-use tenure::{AcquireError, ExtendError, Lock, LockGuard, LockKey, Share};
+use tenure::{
+    Lock, LockGuard, LockKey, Share,
+    error::{AcquireError, ExtendError},
+};
 
 use crate::{
     args::{RunArgs, Timing},

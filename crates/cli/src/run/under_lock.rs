@@ -1,7 +1,9 @@
 //! The ways in which a command holds its lock: one lock, several locks, an outer run's lock, or a
 //! periodic job's lock.
 
-use tenure::{FencingToken, Lease, Lock, LockGuard, LockSetGuard, PeriodRun, ReleaseError};
+use tenure::{
+    FencingToken, Lease, Lock, LockGuard, LockSetGuard, error::ReleaseError, job::PeriodRun,
+};
 
 use super::job;
 use crate::{args::RunArgs, outer};

@@ -1,9 +1,10 @@
 //! `tenure doctor`.
 
 use tenure::{
-    InspectError, LockOptions, NodeError, NodeErrorKind,
+    LockOptions,
     blocking::Client,
     doctor::{Crash, Figure, Finding, Member, Report, Server, Verdict},
+    error::{InspectError, NodeError, NodeErrorKind},
 };
 
 use super::ping::trial_lock;

@@ -2,7 +2,9 @@
 
 use std::io::{self, BufRead as _, IsTerminal as _};
 
-use tenure::{FencingToken, Holder, InspectError, Inspection, Renewal, Shares, blocking::Lock};
+use tenure::{
+    FencingToken, Holder, Inspection, Renewal, Shares, blocking::Lock, error::InspectError,
+};
 
 use super::{acquire::hand_out, blocking_lock, lock};
 use crate::{

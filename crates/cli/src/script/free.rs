@@ -2,7 +2,10 @@
 
 use std::{future::pending, time::Duration};
 
-use tenure::{InspectError, Inspection, NodeError, NodeErrorKind};
+use tenure::{
+    Inspection,
+    error::{InspectError, NodeError, NodeErrorKind},
+};
 
 use super::lock;
 use crate::{

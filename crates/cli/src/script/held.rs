@@ -1,6 +1,10 @@
 //! `tenure extend` and `tenure release`: commands for the owner of a token.
 
-use tenure::{AcquireError, Loss, LossReason, ReleaseError, Renewal, Token, blocking::Lock};
+use tenure::{
+    LossReason, Renewal, Token,
+    blocking::Lock,
+    error::{AcquireError, Loss, ReleaseError},
+};
 
 use super::{blocking_lock, force};
 use crate::{

@@ -1,6 +1,6 @@
 //! `tenure init`.
 
-use tenure::{InspectError, NodeReport, blocking::Client};
+use tenure::{blocking::Client, error::InspectError, inspect::NodeReport};
 
 use super::{node, trouble_of};
 use crate::{

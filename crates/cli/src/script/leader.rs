@@ -2,7 +2,7 @@
 
 use std::{io, thread, time::Duration};
 
-use tenure::{InspectError, Leader, blocking};
+use tenure::{Leader, blocking, error::InspectError};
 use tenure_core::Shown;
 
 use super::{blocking_client, free::may_end};

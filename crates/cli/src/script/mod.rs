@@ -13,7 +13,7 @@ mod ping;
 mod retire;
 mod status;
 
-use tenure::{Client, Lock, NodeError, Share, blocking};
+use tenure::{Client, Lock, Share, blocking, error::NodeError};
 
 #[cfg(feature = "dashboard")]
 pub(crate) use self::doctor::json as doctor_json;

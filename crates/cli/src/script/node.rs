@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tenure::{NodeError, NodeReport};
+use tenure::{error::NodeError, inspect::NodeReport};
 
 use super::trouble_of;
 use crate::{failure::chain, json::Object, level::shortcomings};

@@ -6,8 +6,10 @@ use std::{
 };
 
 use tenure::{
-    InspectError, NodeError, NodeErrorKind, NodeReport, Renewal,
+    Renewal,
     blocking::{Client, Lock},
+    error::{InspectError, NodeError, NodeErrorKind},
+    inspect::NodeReport,
 };
 
 use super::node;

@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use tenure::{AcquireError, Once, Period};
+use tenure::{
+    error::AcquireError,
+    job::{Once, Period},
+};
 
 use super::blocking_lock;
 use crate::{

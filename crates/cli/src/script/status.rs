@@ -3,9 +3,12 @@
 use std::{panic::resume_unwind, thread};
 
 use tenure::{
-    InspectError, Inspection, JobState, ListOptions, LockOptions, NodeReport, PastRun, Renewal,
-    Shares, Source, Waiter,
+    Inspection, JobState, LockOptions, Renewal, Shares, Source, Waiter,
     blocking::{Client, Lock},
+    error::InspectError,
+    inspect::NodeReport,
+    job::PastRun,
+    list::ListOptions,
 };
 
 use super::{blocking_client, node};

@@ -14,7 +14,7 @@ use super::Secret;
 use crate::clock;
 
 /// A user name and a password, as a source of credentials returns them. See
-/// [`ClientBuilder::credentials`](crate::ClientBuilder::credentials).
+/// [`ClientBuilder::credentials`](crate::options::ClientBuilder::credentials).
 ///
 /// `Debug` shows neither.
 ///

@@ -1,7 +1,7 @@
 //! The blocking versions of the methods that diagnose a setup.
 
 use super::{Client, Lock, block_on};
-use crate::{NodeReport, doctor::Report, error::InspectError};
+use crate::{doctor::Report, error::InspectError, report::NodeReport};
 
 impl Client {
     /// See [`crate::Client::doctor`].

@@ -4,9 +4,9 @@ use std::time::{Duration, SystemTime};
 
 use super::{Lock, park::block_on};
 use crate::{
-    Lease, Once, PastRun, Period,
+    Lease,
     error::{AcquireError, InspectError, ReleaseError},
-    lock,
+    lock::{self, Once, PastRun, Period},
 };
 
 /// Periodic jobs.
@@ -57,7 +57,7 @@ impl Lock {
     ///
     /// Those of the async method.
     #[cfg(feature = "cron")]
-    pub fn schedule(&self) -> Result<Option<crate::Schedule>, InspectError> {
+    pub fn schedule(&self) -> Result<Option<crate::lock::Schedule>, InspectError> {
         block_on(self.0.schedule())
     }
 
@@ -71,7 +71,7 @@ impl Lock {
     }
 }
 
-/// See [`crate::PeriodRun`].
+/// See [`crate::job::PeriodRun`].
 ///
 /// ```
 /// # let client = tenure::blocking::Client::connect("memory://")?;
@@ -96,13 +96,13 @@ impl PeriodRun {
 
     lock::guard_methods!(blocking, 0);
 
-    /// See [`crate::PeriodRun::attempt`].
+    /// See [`crate::job::PeriodRun::attempt`].
     #[must_use]
     pub const fn attempt(&self) -> u32 {
         self.0.attempt()
     }
 
-    /// See [`crate::PeriodRun::scheduled`].
+    /// See [`crate::job::PeriodRun::scheduled`].
     #[must_use]
     pub fn scheduled(&self) -> Option<SystemTime> {
         self.0.scheduled()
@@ -114,19 +114,19 @@ impl PeriodRun {
         self.0.called()
     }
 
-    /// See [`crate::PeriodRun::previous_calendar`].
+    /// See [`crate::job::PeriodRun::previous_calendar`].
     #[must_use]
     pub fn previous_calendar(&self) -> Option<&str> {
         self.0.previous_calendar()
     }
 
-    /// See [`crate::PeriodRun::kept_calendar`].
+    /// See [`crate::job::PeriodRun::kept_calendar`].
     #[must_use]
     pub fn kept_calendar(&self) -> Option<&str> {
         self.0.kept_calendar()
     }
 
-    /// See [`crate::PeriodRun::succeed`].
+    /// See [`crate::job::PeriodRun::succeed`].
     ///
     /// # Errors
     ///
@@ -135,7 +135,7 @@ impl PeriodRun {
         block_on(self.0.succeed())
     }
 
-    /// See [`crate::PeriodRun::fail`].
+    /// See [`crate::job::PeriodRun::fail`].
     ///
     /// # Errors
     ///
@@ -144,7 +144,7 @@ impl PeriodRun {
         block_on(self.0.fail(code))
     }
 
-    /// See [`crate::PeriodRun::withdraw`].
+    /// See [`crate::job::PeriodRun::withdraw`].
     ///
     /// # Errors
     ///
@@ -159,7 +159,7 @@ impl PeriodRun {
 ///
 /// ```no_run
 /// # fn send_report() {}
-/// # fn example(lock: &tenure::blocking::Lock, daily: &tenure::job::Period) -> Result<(), tenure::AcquireError> {
+/// # fn example(lock: &tenure::blocking::Lock, daily: &tenure::job::Period) -> Result<(), tenure::error::AcquireError> {
 /// for run in lock.scheduled_runs(daily)? {
 ///     match run {
 ///         Ok(run) => {

@@ -1,7 +1,10 @@
 //! The list of all locks, as an iterator. [`crate::list`] has the other types.
 
 use super::{Client, block_on};
-use crate::{ListError, ListOptions, ListProgress, ListedLock};
+use crate::{
+    error::ListError,
+    list::{ListOptions, ListProgress, ListedLock},
+};
 
 impl Client {
     /// See [`crate::Client::list`].
@@ -20,7 +23,7 @@ impl Client {
     }
 }
 
-/// See [`crate::Listing`]. An error is the last item, and says that the list is incomplete.
+/// See [`crate::list::Listing`]. An error is the last item, and says that the list is incomplete.
 ///
 /// ```
 /// # let client = tenure::blocking::Client::connect("memory://")?;
@@ -31,10 +34,10 @@ impl Client {
 /// ```
 #[derive(Debug)]
 #[must_use = "a listing does nothing until it is read"]
-pub struct Listing(crate::Listing);
+pub struct Listing(crate::list::Listing);
 
 impl Listing {
-    /// See [`crate::Listing::progress`].
+    /// See [`crate::list::Listing::progress`].
     #[must_use]
     pub fn progress(&self) -> ListProgress {
         self.0.progress()

@@ -17,7 +17,8 @@ use jiff::Timestamp;
 use self::{expression::Expression, lines::Lines, zone::Zone};
 use crate::error::ConfigError;
 
-/// A schedule, which is a cron expression in a time zone: see [`Period::cron`](crate::Period::cron).
+/// A schedule, which is a cron expression in a time zone: see
+/// [`Period::cron`](crate::job::Period::cron).
 ///
 /// The expression means what it means to Debian's cron. It has five fields: minute, hour, day of
 /// month, month and day of week, where 0 and 7 are Sunday. A field is a list of numbers, names

@@ -87,8 +87,8 @@ impl ClientBuilder {
     /// If the function fails, panics, or takes longer than 1 s, the last credentials are used, and
     /// a warning is logged. If there are none, or the server has refused them, the function gets 10
     /// s, after which requests fail with
-    /// [`NodeErrorKind::NoCredentials`](crate::NodeErrorKind::NoCredentials). The text of its error
-    /// is shown in errors and logs, so it must not contain a secret.
+    /// [`NodeErrorKind::NoCredentials`](crate::error::NodeErrorKind::NoCredentials). The text of
+    /// its error is shown in errors and logs, so it must not contain a secret.
     ///
     /// ```
     /// use std::time::Duration;

@@ -436,7 +436,7 @@ async_methods!(LockSetGuard, |set| set.leases());
 async_methods!(ReentrantSetGuard, |set| set.leases());
 
 blocking_methods!(blocking::LockGuard, |guard| [guard.lease()]);
-blocking_methods!(blocking::PeriodRun, |run| [run.lease()]);
+blocking_methods!(blocking::job::PeriodRun, |run| [run.lease()]);
 blocking_methods!(blocking::ReentrantGuard, |guard| [guard.lease()]);
 blocking_methods!(blocking::LockSetGuard, |set| set.leases());
 blocking_methods!(blocking::ReentrantSetGuard, |set| set.leases());

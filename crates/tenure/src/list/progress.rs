@@ -5,7 +5,8 @@ use std::sync::{
     atomic::{AtomicU64, Ordering},
 };
 
-/// How far a [`Listing`](crate::Listing) has come. Clones show the same listing, on any thread.
+/// How far a [`Listing`](crate::list::Listing) has come. Clones show the same listing, on any
+/// thread.
 ///
 /// The numbers are estimates, and count all keys, not only those of locks.
 ///

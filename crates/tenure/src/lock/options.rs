@@ -145,7 +145,7 @@ impl LockOptions {
     /// up to 2 s, since the server may only be slow, or for the whole wait if that has a limit.
     ///
     /// A lease that is renewed needs two round trips within its TTL. If the servers are too far
-    /// away for that, the lock is refused ([`TooFar`](crate::NodeErrorKind::TooFar)).
+    /// away for that, the lock is refused ([`TooFar`](crate::error::NodeErrorKind::TooFar)).
     #[must_use]
     pub fn node_limit(mut self, longest: Duration) -> Self {
         self.node_limit = Some(longest);

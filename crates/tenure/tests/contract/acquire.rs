@@ -2,7 +2,7 @@
 
 use std::thread;
 
-use tenure::{AcquireError, LockOptions, Wait};
+use tenure::{LockOptions, Wait, error::AcquireError};
 
 use super::{place::Place, subject::patient};
 use crate::{LONG, ms};

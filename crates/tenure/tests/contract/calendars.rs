@@ -4,7 +4,12 @@
 
 use std::time::SystemTime;
 
-use tenure::{AcquireError, Calendar, JobState, ListOptions, Once, Period};
+use tenure::{
+    JobState,
+    error::AcquireError,
+    job::{Calendar, Once, Period},
+    list::ListOptions,
+};
 
 use super::{
     list::{lacks_scan, list},

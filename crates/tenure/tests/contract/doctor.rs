@@ -1,8 +1,8 @@
 //! What `doctor` says about each setup.
 
 use tenure::{
-    InspectError,
     doctor::{Guarantee, Setup, Verdict},
+    error::InspectError,
 };
 
 use super::{

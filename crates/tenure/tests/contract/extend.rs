@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use tenure::{ConfigError, ExtendError, Loss, LossReason, Renewal};
+use tenure::{
+    LossReason, Renewal,
+    error::{ConfigError, ExtendError, Loss},
+};
 
 use super::{place::Place, subject::patient};
 use crate::{ms, secs};

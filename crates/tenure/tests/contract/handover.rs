@@ -1,6 +1,6 @@
 //! Leases that move from one guard to another by their token.
 
-use tenure::{Holder, LossReason, ReleaseError, Token};
+use tenure::{Holder, LossReason, Token, error::ReleaseError};
 
 use super::{place::Place, subject::patient};
 use crate::secs;

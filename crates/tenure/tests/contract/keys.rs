@@ -1,6 +1,6 @@
 //! Unusual keys, and unexpected values at them.
 
-use tenure::{AcquireError, TtlLeft};
+use tenure::{TtlLeft, error::AcquireError};
 
 use super::{
     place::{Place, Store},

@@ -2,7 +2,11 @@
 
 use std::thread;
 
-use tenure::{ListError, ListOptions, ListedLock, LockKind, Once, Period};
+use tenure::{
+    error::ListError,
+    job::{Once, Period},
+    list::{ListOptions, ListedLock, LockKind},
+};
 use tenure_testkit::eventually;
 
 use super::{

@@ -3,7 +3,8 @@
 use std::thread;
 
 use tenure::{
-    AcquireError, ExtendError, InspectError, Loss, LossReason, ReleaseError, RevalidateError,
+    LossReason,
+    error::{AcquireError, ExtendError, InspectError, Loss, ReleaseError, RevalidateError},
 };
 
 use super::place::Place;

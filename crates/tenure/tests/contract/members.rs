@@ -4,7 +4,8 @@ use std::{fmt::Debug, future::ready, time::Duration};
 
 use smol::{block_on, channel::Receiver, future::or};
 use tenure::{
-    AcquireError, InspectError, Leader, Lease, LockOptions, ReleaseError, RunError, blocking,
+    Leader, Lease, LockOptions, blocking,
+    error::{AcquireError, InspectError, ReleaseError, RunError},
 };
 
 use super::subject::{Client, Guard, Lock, Way};

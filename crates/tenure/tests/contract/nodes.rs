@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tenure::{InspectError, NodeReport};
+use tenure::{error::InspectError, inspect::NodeReport};
 
 use super::{place::Place, subject::patient};
 use crate::secs;

@@ -2,7 +2,11 @@
 
 use std::thread;
 
-use tenure::{AcquireError, JobState, Once, Period};
+use tenure::{
+    JobState,
+    error::AcquireError,
+    job::{Once, Period},
+};
 
 use super::{
     place::Place,

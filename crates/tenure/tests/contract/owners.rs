@@ -1,6 +1,6 @@
 //! Re-entry by an owner.
 
-use tenure::{AcquireError, Renewal, Wait};
+use tenure::{Renewal, Wait, error::AcquireError};
 
 use super::{members::Owner, place::Place, subject::patient};
 use crate::{LIMIT, secs};

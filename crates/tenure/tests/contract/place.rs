@@ -7,7 +7,11 @@ use std::{
     time::Duration,
 };
 
-use tenure::{AcquireError, ConfigError, Inspection, Level, NodeErrorKind, NodeReport};
+use tenure::{
+    Inspection,
+    error::{AcquireError, ConfigError, NodeErrorKind},
+    inspect::{Level, NodeReport},
+};
 use tenure_testkit::{Restriction, Server, ServerKind, eventually, unique_key};
 
 use super::{

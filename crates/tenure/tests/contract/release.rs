@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use tenure::{AcquireError, Loss, LossReason, ReleaseError, Token};
+use tenure::{
+    LossReason, Token,
+    error::{AcquireError, Loss, ReleaseError},
+};
 
 use super::{place::Place, subject::patient};
 use crate::{LIMIT, LONG, secs};

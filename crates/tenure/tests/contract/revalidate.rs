@@ -1,6 +1,9 @@
 //! Asking the servers whether a lease is still held.
 
-use tenure::{Loss, LossReason, RevalidateError};
+use tenure::{
+    LossReason,
+    error::{Loss, RevalidateError},
+};
 
 use super::{place::Place, subject::patient};
 use crate::secs;

@@ -5,7 +5,10 @@ use std::{
     panic::{AssertUnwindSafe, catch_unwind},
 };
 
-use tenure::{AcquireError, LossReason, RunError, Wait, WorkError};
+use tenure::{
+    LossReason, Wait,
+    error::{AcquireError, RunError, WorkError},
+};
 
 use super::{
     place::Place,

@@ -6,7 +6,10 @@ use std::{
     thread,
 };
 
-use tenure::{ExtendError, FencingToken, ReleaseError, Token};
+use tenure::{
+    FencingToken, Token,
+    error::{ExtendError, ReleaseError},
+};
 use tenure_testkit::eventually;
 
 use super::{

@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use tenure::{
-    AcquireError, ConfigError, InspectError, LockOptions, Period, ReleaseError, Renewal, RunError,
-    TtlLeft,
+    LockOptions, Renewal, TtlLeft,
+    error::{AcquireError, ConfigError, InspectError, ReleaseError, RunError},
+    job::Period,
 };
 
 use super::{

@@ -6,9 +6,14 @@ use std::time::Duration;
 
 use smol::block_on;
 use tenure::{
-    AcquireError, CloseError, ExtendError, FencingToken, Holder, InspectError, Inspection,
-    KeyError, Lease, LockKey, LockOptions, Loss, LossReason, NodeReport, Once, PastRun, Period,
-    ReleaseError, RevalidateError, RunError, Token, WorkError, blocking,
+    FencingToken, Holder, Inspection, KeyError, Lease, LockKey, LockOptions, LossReason, Token,
+    blocking,
+    error::{
+        AcquireError, CloseError, ExtendError, InspectError, Loss, ReleaseError, RevalidateError,
+        RunError, WorkError,
+    },
+    inspect::NodeReport,
+    job::{Once, PastRun, Period},
 };
 
 use crate::{LIMIT, LONG, secs};
@@ -170,7 +175,7 @@ impl Lock {
     }
 
     #[cfg(feature = "cron")]
-    pub(crate) fn schedule(&self) -> Result<Option<tenure::Schedule>, InspectError> {
+    pub(crate) fn schedule(&self) -> Result<Option<tenure::job::Schedule>, InspectError> {
         match self {
             Self::Async(lock) => block_on(lock.schedule()),
             Self::Blocking(lock) => lock.schedule(),
@@ -212,8 +217,8 @@ impl Lock {
 #[derive(Debug)]
 #[must_use = "if unused, the job counts as failed"]
 pub(crate) enum Run {
-    Async(tenure::PeriodRun),
-    Blocking(blocking::PeriodRun),
+    Async(tenure::job::PeriodRun),
+    Blocking(blocking::job::PeriodRun),
 }
 
 impl Run {

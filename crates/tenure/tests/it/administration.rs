@@ -1,6 +1,6 @@
 //! What operators do to a server in the ordinary course: its settings, its users, and failovers.
 
-use tenure::{ExtendError, NodeErrorKind};
+use tenure::error::{ExtendError, NodeErrorKind};
 use tenure_testkit::{Proxy, Server, ServerKind, eventually};
 
 use crate::{

@@ -6,7 +6,10 @@
 use std::{future::Future, pin::Pin};
 
 use smol::{block_on, future::poll_once};
-use tenure::{AcquireError, Client, LockGuard, NodeErrorKind};
+use tenure::{
+    Client, LockGuard,
+    error::{AcquireError, NodeErrorKind},
+};
 use tenure_core::script;
 use tenure_testkit::{Monitor, Server, ServerKind, eventually, unique_key};
 

@@ -1,6 +1,9 @@
 //! A job that runs once per period, on a server whose memory is full.
 
-use tenure::{JobState, Once, Period};
+use tenure::{
+    JobState,
+    job::{Once, Period},
+};
 use tenure_testkit::Server;
 
 use crate::{

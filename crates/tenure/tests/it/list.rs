@@ -7,8 +7,10 @@ use std::{
 };
 
 use tenure::{
-    ListError, ListOptions, ListedLock, LockKey, LockKind, LockOptions, NodeErrorKind,
+    LockKey, LockOptions,
     blocking::{Client, LockGuard},
+    error::{ListError, NodeErrorKind},
+    list::{ListOptions, ListedLock, LockKind},
 };
 use tenure_core::wire;
 use tenure_testkit::{

@@ -9,8 +9,9 @@ use std::{
 };
 
 use tenure::{
-    AcquireError, Calendar, Once, Period,
-    blocking::{Lock, PeriodRun},
+    blocking::{Lock, job::PeriodRun},
+    error::AcquireError,
+    job::{Calendar, Once, Period},
 };
 use tenure_testkit::{Server, eventually};
 

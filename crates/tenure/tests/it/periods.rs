@@ -1,6 +1,9 @@
 //! Jobs that run once per period, on servers whose clocks step.
 
-use tenure::{Once, Period, blocking::Client};
+use tenure::{
+    blocking::Client,
+    job::{Once, Period},
+};
 use tenure_testkit::{Server, ServerKind, unique_key};
 
 use crate::{

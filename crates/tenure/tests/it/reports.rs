@@ -1,6 +1,10 @@
 //! How tests read lists of locks and reports about servers.
 
-use tenure::{ListError, ListedLock, NodeErrorKind, NodeReport};
+use tenure::{
+    error::{ListError, NodeErrorKind},
+    inspect::NodeReport,
+    list::ListedLock,
+};
 
 /// The locks in the order of their keys.
 pub(crate) fn collected(

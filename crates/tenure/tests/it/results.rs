@@ -2,7 +2,11 @@
 
 use std::error::Error as _;
 
-use tenure::{AcquireError, LossReason, NoQuorum, NodeError, NodeErrorKind, blocking::LockGuard};
+use tenure::{
+    LossReason,
+    blocking::LockGuard,
+    error::{AcquireError, NoQuorum, NodeError, NodeErrorKind},
+};
 use tenure_testkit::eventually;
 
 use crate::LIMIT;

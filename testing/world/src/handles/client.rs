@@ -2,7 +2,7 @@
 
 use std::{ops::Deref, rc::Rc, time::Duration};
 
-use tenure::ClientBuilder;
+use tenure::options::ClientBuilder;
 
 use super::{Proxy, Route, Server};
 use crate::{Task, World, network::Peer, process::Process, time::nanos, world::WorldState};

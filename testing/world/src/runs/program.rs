@@ -3,8 +3,9 @@
 use std::{cell::RefCell, rc::Rc, time::Duration};
 
 use tenure::{
-    AcquireError, Client, Lease, Lock, LockGuard, LockOptions, LockSetGuard, LossReason,
-    NodeErrorKind, Once, Owner, Period, ReleaseError, Renewal, Wait,
+    Client, Lease, Lock, LockGuard, LockOptions, LockSetGuard, LossReason, Owner, Renewal, Wait,
+    error::{AcquireError, NodeErrorKind, ReleaseError},
+    job::{Once, Period},
 };
 use tenure_core::Share;
 use tokio::task::JoinSet;

@@ -42,7 +42,7 @@ pub(super) struct Witness {
 }
 
 /// Releases the lock at once, and returns when it got it.
-type Waiter = Task<Result<Duration, tenure::AcquireError>>;
+type Waiter = Task<Result<Duration, tenure::error::AcquireError>>;
 
 impl Examination<'_> {
     /// Runs before the trouble.

@@ -5,7 +5,7 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use tenure::{Lock, Period};
+use tenure::{Lock, job::Period};
 use tenure_core::script::ALL;
 use tenure_world::{Received, World};
 

@@ -6,7 +6,7 @@ use super::Setting;
 use crate::address::settings::INSECURE;
 
 /// The TLS settings of an address, with certificates and keys from memory instead of files. See
-/// [`ClientBuilder::tls_options`](crate::ClientBuilder::tls_options).
+/// [`ClientBuilder::tls_options`](crate::options::ClientBuilder::tls_options).
 ///
 /// Certificates and keys are in the PEM format. `Debug` shows none of them.
 ///

@@ -14,7 +14,11 @@ use tenure_core::{FencingToken, HolderLabel, JobRecord, JobState, LockKey, Recor
 use tenure_testkit::{scale, soak_seed};
 
 use super::{Schedule, call::Call};
-use crate::{Calendar, Period, engine::RecordRead, lock::period::unix_us};
+use crate::{
+    calendar::Calendar,
+    engine::RecordRead,
+    lock::{Period, period::unix_us},
+};
 
 /// Their times are multiples of five minutes, and some are the same.
 const EXPRESSIONS: [&str; 9] = [

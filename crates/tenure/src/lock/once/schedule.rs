@@ -5,7 +5,7 @@ use std::time::{Duration, SystemTime};
 use tenure_core::{FencingToken, JobRecord, RecordName};
 
 use crate::{
-    Calendar,
+    calendar::Calendar,
     error::{ConfigError, InspectError},
     lock::{
         Lock,
@@ -88,7 +88,7 @@ impl Lock {
     /// Returns the next scheduled time of the job, and whether the last one was missed.
     ///
     /// The servers know the schedule only from the last run. So this returns `None` if that run did
-    /// not use [`Period::cron`](crate::Period::cron), or if [`Lock::last_run`] returns `None`.
+    /// not use [`Period::cron`](crate::job::Period::cron), or if [`Lock::last_run`] returns `None`.
     ///
     /// # Errors
     ///

@@ -16,9 +16,10 @@ use super::{
     loop_position::LoopPosition,
 };
 use crate::{
-    Calendar, Period,
+    calendar::Calendar,
     engine::RecordRead,
     error::{AcquireError, ConfigError},
+    lock::Period,
 };
 
 #[test]

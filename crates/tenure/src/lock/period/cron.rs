@@ -5,7 +5,7 @@ use std::time::{Duration, SystemTime};
 use tenure_core::RecordedCalendar;
 
 use super::{Interval, Period, Which, from_unix_us, unix_us};
-use crate::Calendar;
+use crate::calendar::Calendar;
 
 /// A cron schedule. A call may come up to `tolerance` before a scheduled time. `former` lists the
 /// job's earlier schedules, which this one may replace.
@@ -26,7 +26,7 @@ impl Period {
     ///
     /// All clients of a job must use the same schedule. Until the period of the last run has
     /// ended, a call with another one fails with
-    /// [`AcquireError::OtherCalendar`](crate::AcquireError::OtherCalendar), unless it
+    /// [`AcquireError::OtherCalendar`](crate::error::AcquireError::OtherCalendar), unless it
     /// [takes over](Period::was) or is [forced](Period::force).
     ///
     /// ```

@@ -2,7 +2,10 @@
 
 use std::{env, fs, net::TcpListener, time::Instant};
 
-use tenure::{AcquireError, NodeErrorKind, blocking::Client};
+use tenure::{
+    blocking::Client,
+    error::{AcquireError, NodeErrorKind},
+};
 use tenure_testkit::unique_key;
 
 use crate::ms;
@@ -61,9 +64,9 @@ fn the_lease_clock_runs_at_the_rate_of_real_time() {
 fn time_zones_are_known_without_a_database_on_the_host() {
     use std::time::SystemTime;
 
-    let noon = tenure::Calendar::new("0 12 * * *", "Asia/Shanghai").unwrap();
+    let noon = tenure::job::Calendar::new("0 12 * * *", "Asia/Shanghai").unwrap();
     let four_in_utc = SystemTime::UNIX_EPOCH + crate::secs(4 * 3_600);
     assert_eq!(noon.next(SystemTime::UNIX_EPOCH), Some(four_in_utc));
-    let local = tenure::Calendar::local("0 12 * * *").unwrap();
-    tenure::Calendar::new("0 12 * * *", local.zone()).expect("other hosts find the zone");
+    let local = tenure::job::Calendar::local("0 12 * * *").unwrap();
+    tenure::job::Calendar::new("0 12 * * *", local.zone()).expect("other hosts find the zone");
 }

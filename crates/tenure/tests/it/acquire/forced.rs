@@ -1,6 +1,9 @@
 //! Taking a lock by force: data that is not a lock stays.
 
-use tenure::{AcquireError, Holder, InspectError, blocking};
+use tenure::{
+    Holder, blocking,
+    error::{AcquireError, InspectError},
+};
 
 use crate::servers::{any, exists};
 

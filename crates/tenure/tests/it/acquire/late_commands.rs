@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tenure::NodeErrorKind;
+use tenure::error::NodeErrorKind;
 use tenure_testkit::{Proxy, Server, eventually, unique_key};
 
 use crate::{

@@ -2,7 +2,10 @@
 
 use std::{fs, os::unix::fs::FileTypeExt as _};
 
-use tenure::{AcquireError, ExtendError, LockOptions, LossReason};
+use tenure::{
+    LockOptions, LossReason,
+    error::{AcquireError, ExtendError},
+};
 use tenure_testkit::unique_key;
 
 use crate::{

@@ -1,7 +1,11 @@
 //! The engine's thread panics, for example in a subscriber of the user. No call may wait forever,
 //! and no holder may believe in a lease that nobody renews.
 
-use tenure::{AcquireError, ExtendError, LockOptions, LossReason, ReleaseError, blocking::Client};
+use tenure::{
+    LockOptions, LossReason,
+    blocking::Client,
+    error::{AcquireError, ExtendError, ReleaseError},
+};
 use tenure_testkit::unique_key;
 use tracing::{
     Event, Metadata, Subscriber,

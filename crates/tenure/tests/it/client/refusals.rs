@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use futures_util::{FutureExt as _, future::join_all};
 use tenure::{
-    Client, LockOptions, NodeErrorKind, Owner,
+    Client, LockOptions, Owner,
+    error::NodeErrorKind,
     job::{Once, Period},
     testing,
 };

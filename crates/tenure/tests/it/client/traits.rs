@@ -3,10 +3,13 @@
 use std::{error::Error, fmt::Debug};
 
 use tenure::{
-    AcquireError, Client, CloseError, ConfigError, ExtendError, FenceGate, FencingToken, Holder,
-    HolderLabel, InspectError, Inspection, KeyError, LabelError, Lease, Lock, LockGuard, LockKey,
-    LossReason, NodeError, NodeErrorKind, ReleaseError, Renewal, RunError, StaleToken, Token,
-    TokenError, TtlError, Wait, WorkError, blocking,
+    Client, FencingToken, Holder, HolderLabel, Inspection, KeyError, Lease, Lock, LockGuard,
+    LockKey, LossReason, Renewal, Token, TtlError, Wait, blocking,
+    error::{
+        AcquireError, CloseError, ConfigError, ExtendError, InspectError, LabelError, NodeError,
+        NodeErrorKind, ReleaseError, RunError, TokenError, WorkError,
+    },
+    fence::{FenceGate, StaleToken},
 };
 
 use crate::LIMIT;

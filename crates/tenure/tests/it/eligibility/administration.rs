@@ -2,7 +2,11 @@
 
 use std::time::Duration;
 
-use tenure::{InspectError, LockOptions, NodeErrorKind, blocking::Client};
+use tenure::{
+    LockOptions,
+    blocking::Client,
+    error::{InspectError, NodeErrorKind},
+};
 use tenure_testkit::{Deployment, Server, eventually, unique_key};
 
 use super::replication::{back_up, expire_backlog, fail_over_and_back, field, promote};
@@ -122,7 +126,7 @@ fn a_server_that_cannot_write_its_marker_is_not_reported_as_opened() {
     }
     let client = client(&nodes);
     for report in [client.open_new(DAY).unwrap(), client.reopen(DAY).unwrap()].concat() {
-        let kind = report.trouble.as_ref().map(tenure::NodeError::kind);
+        let kind = report.trouble.as_ref().map(tenure::error::NodeError::kind);
         assert!(!report.is_opened && kind == Some(NodeErrorKind::OutOfMemory), "{report:?}");
     }
 }

@@ -2,7 +2,11 @@
 
 use std::iter;
 
-use tenure::{AcquireError, LockOptions, NodeErrorKind, blocking::Client};
+use tenure::{
+    LockOptions,
+    blocking::Client,
+    error::{AcquireError, NodeErrorKind},
+};
 use tenure_testkit::{Builder, Server, eventually, unique_key};
 use tracing::{
     Event, Metadata, Subscriber,

@@ -4,8 +4,9 @@
 use std::time::Duration;
 
 use tenure::{
-    AcquireError, InspectError, LockOptions, NodeErrorKind,
+    LockOptions,
     blocking::{Client, LockGuard},
+    error::{AcquireError, InspectError, NodeErrorKind},
 };
 use tenure_testkit::{Builder, Deployment, Server, ServerKind, eventually, unique_key};
 
@@ -147,7 +148,7 @@ fn a_former_replica_whose_backlog_expired_has_no_vote_even_if_durable() {
     replicate(&nodes.servers()[1], &other.servers()[0]);
     expire_backlog(&nodes.servers()[1]);
     let reports = client_of(&nodes).nodes().unwrap();
-    let kind = reports[1].trouble.as_ref().map(tenure::NodeError::kind);
+    let kind = reports[1].trouble.as_ref().map(tenure::error::NodeError::kind);
     assert_eq!(kind, Some(NodeErrorKind::Restarted));
     stays_out(&nodes, &key, guard);
 }

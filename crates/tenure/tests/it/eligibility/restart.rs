@@ -2,7 +2,11 @@
 
 use std::error::Error as _;
 
-use tenure::{AcquireError, LockOptions, NoQuorum, NodeErrorKind, blocking::Client};
+use tenure::{
+    LockOptions,
+    blocking::Client,
+    error::{AcquireError, NoQuorum, NodeErrorKind},
+};
 use tenure_testkit::{Deployment, Server, ServerKind, scale, unique_key};
 
 use super::unreachable;

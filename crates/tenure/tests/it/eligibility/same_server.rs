@@ -1,6 +1,10 @@
 //! Several addresses that lead to one server.
 
-use tenure::{AcquireError, LockOptions, NodeErrorKind, blocking::Client};
+use tenure::{
+    LockOptions,
+    blocking::Client,
+    error::{AcquireError, NodeErrorKind},
+};
 use tenure_testkit::{Server, ServerKind, TempDir, eventually, scale, unique_key};
 
 use super::unreachable;
@@ -63,7 +67,7 @@ fn the_distinct_servers_decide_without_the_second_address() {
     guard.extend(LONG).unwrap();
     guard.release().unwrap();
     let of_kind = |kind| {
-        move |report: &&tenure::NodeReport| {
+        move |report: &&tenure::inspect::NodeReport| {
             report.trouble.as_ref().is_some_and(|trouble| trouble.kind() == kind)
         }
     };
@@ -107,7 +111,8 @@ fn a_replica_has_no_vote_and_is_named() {
     let why: Vec<_> = none.failed.iter().map(|error| (error.node(), error.kind())).collect();
     assert!(why.contains(&(&name(&nodes.servers()[2]), NodeErrorKind::ReadOnly)), "{why:?}");
     let reports = lock.nodes().unwrap();
-    let kinds = reports.iter().map(|report| report.trouble.as_ref().map(tenure::NodeError::kind));
+    let kinds =
+        reports.iter().map(|report| report.trouble.as_ref().map(tenure::error::NodeError::kind));
     let expected = [None, Some(NodeErrorKind::Unreachable), Some(NodeErrorKind::ReadOnly)];
     assert_eq!(kinds.collect::<Vec<_>>(), expected);
 }

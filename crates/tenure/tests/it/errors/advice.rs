@@ -1,6 +1,6 @@
 //! Errors name the true cause.
 
-use tenure::AcquireError;
+use tenure::error::AcquireError;
 use tenure_testkit::{eventually, unique_key};
 
 use crate::{

@@ -2,7 +2,7 @@
 
 use std::{error::Error, fmt::Write as _};
 
-use tenure::{LockOptions, NodeErrorKind, blocking};
+use tenure::{LockOptions, blocking, error::NodeErrorKind};
 use tenure_core::Shown;
 use tenure_testkit::{FakeAnswer, FakeServer};
 

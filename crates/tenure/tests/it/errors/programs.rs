@@ -3,7 +3,10 @@
 use std::{error::Error, num::ParseIntError};
 
 use anyhow::Context as _;
-use tenure::{AcquireError, Client, RunError, WorkError, blocking};
+use tenure::{
+    Client, blocking,
+    error::{AcquireError, RunError, WorkError},
+};
 use tenure_testkit::Proxy;
 
 use crate::{ms, servers};

@@ -2,7 +2,7 @@
 
 use std::cell::RefCell;
 
-use tenure::NodeErrorKind;
+use tenure::error::NodeErrorKind;
 use tenure_testkit::{FakeAnswer, FakeServer, Raw, Server, eventually, unique_key};
 
 use super::trouble::{PASSWORD, Trouble};

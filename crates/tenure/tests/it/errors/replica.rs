@@ -1,6 +1,9 @@
 //! A replica or a demoted primary may have stale data, and must not reply from it.
 
-use tenure::{ExtendError, InspectError, LockOptions, NodeErrorKind, ReleaseError, blocking};
+use tenure::{
+    LockOptions, blocking,
+    error::{ExtendError, InspectError, NodeErrorKind, ReleaseError},
+};
 use tenure_testkit::{Server, eventually, unique_key};
 
 use crate::{

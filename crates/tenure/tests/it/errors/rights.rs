@@ -3,7 +3,11 @@
 
 use std::{collections::BTreeSet, thread};
 
-use tenure::{ExtendError, LockOptions, NodeErrorKind, ReleaseError, blocking, data::cmd};
+use tenure::{
+    LockOptions, blocking,
+    data::cmd,
+    error::{ExtendError, NodeErrorKind, ReleaseError},
+};
 use tenure_core::script;
 use tenure_testkit::{Server, ServerKind, eventually, unique_key};
 

@@ -2,7 +2,10 @@
 
 use std::error::Error;
 
-use tenure::{AcquireError, Client, ConfigError, LockOptions, NodeErrorKind, blocking};
+use tenure::{
+    Client, LockOptions, blocking,
+    error::{AcquireError, ConfigError, NodeErrorKind},
+};
 use tenure_testkit::{Server, ServerKind, Value, eventually, unique_key};
 
 use crate::{

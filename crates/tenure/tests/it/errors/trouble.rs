@@ -3,7 +3,10 @@
 
 use std::error::Error;
 
-use tenure::{ExtendError, LockOptions, NodeError, NodeErrorKind, ReleaseError, Wait, blocking};
+use tenure::{
+    LockOptions, Wait, blocking,
+    error::{ExtendError, NodeError, NodeErrorKind, ReleaseError},
+};
 use tenure_testkit::{Raw, Server, unique_key};
 
 use crate::{

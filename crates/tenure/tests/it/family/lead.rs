@@ -2,7 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use tenure::{AcquireError, Client, RunError, blocking};
+use tenure::{
+    Client, blocking,
+    error::{AcquireError, RunError},
+};
 use tenure_testkit::{Proxy, unique_key};
 
 use super::in_time;

@@ -1,6 +1,10 @@
 //! The token of a share keeps its terms, whichever handle gets it.
 
-use tenure::{AcquireError, ReleaseError, Token, blocking::Client};
+use tenure::{
+    Token,
+    blocking::Client,
+    error::{AcquireError, ReleaseError},
+};
 use tenure_testkit::Proxy;
 
 use crate::servers::{any, behind};

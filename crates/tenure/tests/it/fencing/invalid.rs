@@ -1,6 +1,6 @@
 //! A counter that cannot be used.
 
-use tenure::{NodeErrorKind, blocking::Client};
+use tenure::{blocking::Client, error::NodeErrorKind};
 use tenure_testkit::unique_key;
 
 use crate::{

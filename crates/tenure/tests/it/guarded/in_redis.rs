@@ -308,7 +308,7 @@ fn receipts_are_not_listed_as_locks() {
     let guard = lock_at(&server, "lock").acquire().unwrap();
     guard.commit(&mut open(&server.url()), pipe().del("stock")).unwrap();
     assert_eq!(server.cmd(&["DBSIZE"]).int(), 3, "the lock, its fence key and a receipt");
-    let options = tenure::ListOptions::new().pattern("*lock*").other_libraries(true);
+    let options = tenure::list::ListOptions::new().pattern("*lock*").other_libraries(true);
     let listed = connect(&server.url()).list(options).map(|lock| lock.unwrap().key.to_string());
     assert_eq!(listed.collect::<Vec<_>>(), ["lock"]);
 }

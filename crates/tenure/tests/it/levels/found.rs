@@ -1,6 +1,6 @@
 //! The client finds the level by trying, and reports it. Refused attempts leave nothing behind.
 
-use tenure::Level;
+use tenure::inspect::Level;
 use tenure_testkit::{Restriction, Server, ServerKind, unique_key};
 
 use super::{connect, options};

@@ -2,7 +2,7 @@
 
 use std::{any::Any, error::Error, fs, iter, thread, time::Instant};
 
-use tenure::{Level, LockOptions, LossReason, blocking::Lock};
+use tenure::{LockOptions, LossReason, blocking::Lock, inspect::Level};
 use tenure_testkit::{
     Kvrocks, Raw, Server, ServerEndpoint, ServerKind, Service, eventually, unique_key,
     workspace_dir,

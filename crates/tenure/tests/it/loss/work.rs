@@ -2,7 +2,11 @@
 
 use std::error::Error;
 
-use tenure::{LockOptions, ReleaseError, RunError, blocking::Client};
+use tenure::{
+    LockOptions,
+    blocking::Client,
+    error::{ReleaseError, RunError},
+};
 use tenure_testkit::{Proxy, Server, ServerKind, eventually};
 
 use crate::{LIMIT, LONG, servers::exists};

@@ -1,6 +1,9 @@
 //! What a client reports about each of its servers.
 
-use tenure::{NodeError, NodeErrorKind, blocking::Client};
+use tenure::{
+    blocking::Client,
+    error::{NodeError, NodeErrorKind},
+};
 use tenure_testkit::{Server, ServerKind};
 
 use crate::{

@@ -1,7 +1,10 @@
 //! Clocks and reboots: which leases are valid, and for how long.
 
 use rusqlite::Connection;
-use tenure::{LockOptions, Loss, LossReason, ReleaseError};
+use tenure::{
+    LockOptions, LossReason,
+    error::{Loss, ReleaseError},
+};
 use tenure_testkit::{eventually, in_another_time, with_mounts};
 
 use super::{Store, connect, given, seal};

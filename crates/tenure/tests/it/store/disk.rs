@@ -8,7 +8,8 @@ use std::{
 
 use rusqlite::Connection;
 use tenure::{
-    AcquireError, ExtendError, LockOptions, LossReason, NodeError, NodeErrorKind, ReleaseError,
+    LockOptions, LossReason,
+    error::{AcquireError, ExtendError, NodeError, NodeErrorKind, ReleaseError},
 };
 use tenure_testkit::eventually;
 

@@ -11,7 +11,7 @@ use rustix::{
     process::{Signal, getpid, kill_process},
     time::{ClockId, clock_gettime},
 };
-use tenure::{NodeErrorKind, Token};
+use tenure::{Token, error::NodeErrorKind};
 use tenure_testkit::in_another_time;
 
 use super::{

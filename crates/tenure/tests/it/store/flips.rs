@@ -2,7 +2,11 @@
 
 use std::{fs, os::unix::fs::PermissionsExt as _, path::Path, time::Duration};
 
-use tenure::{AcquireError, LockOptions, NodeErrorKind, blocking::Lock};
+use tenure::{
+    LockOptions,
+    blocking::Lock,
+    error::{AcquireError, NodeErrorKind},
+};
 use tenure_testkit::scale;
 
 use super::{Store, connect};

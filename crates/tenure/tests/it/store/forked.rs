@@ -1,6 +1,6 @@
 //! A child that was forked from a process that uses a store.
 
-use tenure::NodeErrorKind;
+use tenure::error::NodeErrorKind;
 
 use super::{Store, connect, given, indeterminate};
 use crate::program;

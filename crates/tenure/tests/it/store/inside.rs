@@ -1,7 +1,7 @@
 //! A program that stays inside its transaction for as long as its test wants.
 
 use rusqlite::{Connection, params};
-use tenure::{AcquireError, FencingToken};
+use tenure::{FencingToken, error::AcquireError};
 
 use super::{Store, connect, given, seal};
 use crate::program::{self, Program};

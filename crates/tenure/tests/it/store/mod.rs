@@ -23,8 +23,8 @@ use std::path::{Path, PathBuf};
 
 use rusqlite::Connection;
 use tenure::{
-    AcquireError, NodeError,
     blocking::{Client, Lock, LockGuard},
+    error::{AcquireError, NodeError},
 };
 use tenure_testkit::TempDir;
 

@@ -9,7 +9,11 @@ use std::{
 
 use rusqlite::{Connection, params};
 use rustix::fs::{FlockOperation, flock};
-use tenure::{FencingToken, LockOptions, NodeErrorKind, Once, Period};
+use tenure::{
+    FencingToken, LockOptions,
+    error::NodeErrorKind,
+    job::{Once, Period},
+};
 
 use super::{Store, connect, indeterminate, seal, stopped::is_held_up, unfit::is_refused};
 use crate::{ms, secs};

@@ -3,7 +3,7 @@
 use std::{fs, thread, time::Duration};
 
 use rusqlite::{Connection, params};
-use tenure::{NodeErrorKind, blocking::Lock};
+use tenure::{blocking::Lock, error::NodeErrorKind};
 use tenure_testkit::eventually;
 
 use super::{Store, connect, power_loss::EARLIER_BOOT, seal, unfit::is_refused, waiters};

@@ -3,7 +3,7 @@
 use std::{error::Error as _, thread, time::Duration};
 
 use rustix::process::Signal;
-use tenure::{LockOptions, LossReason, NodeErrorKind};
+use tenure::{LockOptions, LossReason, error::NodeErrorKind};
 use tenure_testkit::scale;
 
 use super::{

@@ -6,7 +6,11 @@ use std::{
     path::Path,
 };
 
-use tenure::{Loss, LossReason, NodeErrorKind, ReleaseError, blocking::Lock};
+use tenure::{
+    LossReason,
+    blocking::Lock,
+    error::{Loss, NodeErrorKind, ReleaseError},
+};
 
 use super::{Store, connect, indeterminate};
 

@@ -16,7 +16,10 @@ use rustls::{
     crypto::aws_lc_rs,
     pki_types::{CertificateDer, pem::PemObject as _},
 };
-use tenure::{AcquireError, NodeError, blocking::Client};
+use tenure::{
+    blocking::Client,
+    error::{AcquireError, NodeError},
+};
 use tenure_testkit::{Builder, Certificate, Server, ServerKind, unique_key};
 
 pub(crate) use crate::certificates::CERTIFICATE;

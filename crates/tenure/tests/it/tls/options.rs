@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path};
 
-use tenure::{NodeErrorKind as Kind, blocking::Client, options::TlsOptions};
+use tenure::{blocking::Client, error::NodeErrorKind as Kind, options::TlsOptions};
 use tenure_testkit::Authority;
 
 use super::{AUTHORITY, CERTIFICATE, at, ca_of, private, refusal, works};

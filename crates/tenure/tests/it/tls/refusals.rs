@@ -7,7 +7,10 @@ use std::{
     thread,
 };
 
-use tenure::{NodeError, NodeErrorKind as Kind, blocking::Client};
+use tenure::{
+    blocking::Client,
+    error::{NodeError, NodeErrorKind as Kind},
+};
 use tenure_testkit::{Authority, Oddity};
 
 use super::{

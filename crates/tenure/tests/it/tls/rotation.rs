@@ -8,7 +8,7 @@ use std::{
     thread,
 };
 
-use tenure::{LockOptions, LossReason, NodeErrorKind, blocking::Client};
+use tenure::{LockOptions, LossReason, blocking::Client, error::NodeErrorKind};
 use tenure_testkit::{Authority, Certificate, Server, TempDir, eventually, unique_key};
 
 use super::{VERSIONS, at, ca_of, install, private, showing, works};

@@ -9,7 +9,7 @@ use rustls::{
     sign::{CertifiedKey, SingleCertAndKey},
     version::{TLS12, TLS13},
 };
-use tenure::{NodeErrorKind as Kind, blocking::Client};
+use tenure::{blocking::Client, error::NodeErrorKind as Kind};
 use tenure_testkit::Oddity::{
     Expired, ForClients, OfAuthority, SelfSigned, UnknownExtension, Version1,
 };

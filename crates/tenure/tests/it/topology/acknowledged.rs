@@ -1,6 +1,6 @@
 //! `?replicas=N`: grants and renewals that count only once replicas have them.
 
-use tenure::{AcquireError, data::cmd};
+use tenure::{data::cmd, error::AcquireError};
 use tenure_testkit::{Proxy, Server, ServerKind, eventually};
 
 use super::lock;

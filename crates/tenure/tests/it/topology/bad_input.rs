@@ -1,6 +1,9 @@
 //! Addresses that do not fit their servers. Each error shows the one to write.
 
-use tenure::{AcquireError, Client, ConfigError};
+use tenure::{
+    Client,
+    error::{AcquireError, ConfigError},
+};
 use tenure_testkit::{Cluster, SentinelGroup, Server, ServerKind, unique_key};
 
 use super::lock;

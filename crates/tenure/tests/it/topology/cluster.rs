@@ -1,6 +1,6 @@
 //! A cluster: finding the primary of a lock, and following its failover.
 
-use tenure::Level;
+use tenure::inspect::Level;
 use tenure_testkit::{Cluster, ServerKind, TempDir, unique_key};
 
 use super::{key_at, listen_at, lock};

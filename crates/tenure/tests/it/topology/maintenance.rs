@@ -6,7 +6,7 @@ use std::{
     thread,
 };
 
-use tenure::ReleaseError;
+use tenure::error::ReleaseError;
 use tenure_testkit::{
     Cluster, Process, SentinelGroup, Server, ServerKind, Value, eventually, raised_at_the_end,
     workspace_dir,

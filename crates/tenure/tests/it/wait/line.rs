@@ -5,7 +5,7 @@ use std::{
     thread::{self, JoinHandle},
 };
 
-use tenure::{ReleaseError, blocking::Lock};
+use tenure::{blocking::Lock, error::ReleaseError};
 use tenure_testkit::{Server, eventually};
 
 use crate::LIMIT;

@@ -2,7 +2,7 @@
 
 use std::net::{Ipv4Addr, TcpListener};
 
-use tenure::NodeErrorKind;
+use tenure::error::NodeErrorKind;
 use tenure_testkit::unique_key;
 
 use crate::{results::kind_of, servers::connect};

@@ -10,8 +10,9 @@ use std::{
 };
 
 use tenure::{
-    AcquireError, Credentials, NodeErrorKind,
     blocking::{Client, Lock},
+    error::{AcquireError, NodeErrorKind},
+    options::Credentials,
 };
 use tenure_testkit::{
     Refusal, RefusingProxy, Restriction, Server, ServerKind, eventually, unique_key,

@@ -1,6 +1,6 @@
 //! Holders of other libraries: they exclude us, we exclude them, and we never change their data.
 
-use tenure::{AcquireError, Holder, LockOptions, blocking::Client};
+use tenure::{Holder, LockOptions, blocking::Client, error::AcquireError};
 use tenure_testkit::unique_key;
 
 use crate::{

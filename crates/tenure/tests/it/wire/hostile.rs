@@ -3,7 +3,7 @@
 
 use std::fs;
 
-use tenure::{AcquireError, LossReason};
+use tenure::{LossReason, error::AcquireError};
 use tenure_testkit::{FakeServer, Flood, unique_key};
 
 use crate::{

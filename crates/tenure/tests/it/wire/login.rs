@@ -1,7 +1,10 @@
 //! No request is sent before the user and the database are confirmed. In the wrong database, or as
 //! the wrong user, other clients would not see the lock.
 
-use tenure::{AcquireError, LockOptions, NodeErrorKind, Wait};
+use tenure::{
+    LockOptions, Wait,
+    error::{AcquireError, NodeErrorKind},
+};
 use tenure_testkit::{FakeServer, Server, unique_key};
 
 use crate::{

@@ -13,8 +13,9 @@ use std::{
 };
 
 use tenure::{
-    AcquireError, ListError, ListOptions, NodeError, NodeErrorKind as Kind, data::cmd,
-    error::GuardError,
+    data::cmd,
+    error::{AcquireError, GuardError, ListError, NodeError, NodeErrorKind as Kind},
+    list::ListOptions,
 };
 use tenure_testkit::{
     Authority, FakeAnswer, FakeServer, Refusal, RefusingProxy, Relay, SentinelGroup, Server,

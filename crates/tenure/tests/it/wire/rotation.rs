@@ -2,7 +2,13 @@
 
 use std::{error::Error as _, fs, path::Path, thread};
 
-use tenure::{Credentials, ExtendError, LockOptions, NodeErrorKind, blocking::Client, data::cmd};
+use tenure::{
+    LockOptions,
+    blocking::Client,
+    data::cmd,
+    error::{ExtendError, NodeErrorKind},
+    options::Credentials,
+};
 use tenure_testkit::{Server, ServerKind, TempDir, eventually, unique_key};
 
 use super::renewal::{RENEWED_TTL, await_renewal};

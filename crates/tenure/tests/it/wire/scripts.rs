@@ -6,7 +6,7 @@ use std::{
     thread,
 };
 
-use tenure::{AcquireError, LockOptions, blocking::Client};
+use tenure::{LockOptions, blocking::Client, error::AcquireError};
 use tenure_testkit::{FakeAnswer, FakeServer, Server, ServerKind, scale, unique_key};
 
 use crate::{

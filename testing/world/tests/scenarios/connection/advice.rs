@@ -1,6 +1,6 @@
 //! Errors name the true cause, and what may remain.
 
-use tenure::{AcquireError, Holder};
+use tenure::{Holder, error::AcquireError};
 use tenure_world::World;
 
 use crate::ms;

@@ -1,7 +1,9 @@
 //! Closing a client waits for the replies to its releases, and counts those that are missing.
 
 use tenure::{
-    AcquireError, Client, LockOptions, LossReason, Once, Period, ReleaseError, error::ErrorKind,
+    Client, LockOptions, LossReason,
+    error::{AcquireError, ErrorKind, ReleaseError},
+    job::{Once, Period},
 };
 use tenure_world::{Server, Setup, World};
 

@@ -6,7 +6,7 @@
 
 use std::fmt::Debug;
 
-use tenure::{Level, data::cmd, error::GuardError};
+use tenure::{data::cmd, error::GuardError, inspect::Level};
 use tenure_world::{Instead, Received, Server, World};
 
 use crate::{LONG, ms, secs};

@@ -1,6 +1,10 @@
 //! A process is frozen between two calls, as in AWS Lambda, and a NAT forgets its connections.
 
-use tenure::{Lock, NodeErrorKind, Once, Period, ReleaseError};
+use tenure::{
+    Lock,
+    error::{NodeErrorKind, ReleaseError},
+    job::{Once, Period},
+};
 use tenure_world::{Client, Deployment, Instead, Route, Setup, World};
 
 use super::kind_of;

@@ -6,7 +6,10 @@
 
 use std::{cell::Cell, mem, rc::Rc, time::Duration};
 
-use tenure::{AcquireError, LockGuard, LossReason, ReleaseError};
+use tenure::{
+    LockGuard, LossReason,
+    error::{AcquireError, ReleaseError},
+};
 use tenure_world::{Client, Instead, Quorum, Received, Server, World};
 
 use super::{Parts, at_once, byte_by_byte, last_words};

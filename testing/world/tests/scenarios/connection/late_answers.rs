@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tenure::{AcquireError, NodeErrorKind};
+use tenure::error::{AcquireError, NodeErrorKind};
 use tenure_world::{Client, Route, Server, World, timeout};
 
 use super::kind_of;

@@ -1,6 +1,9 @@
 //! Logins at proxies, which know less than a server does, and at services.
 
-use tenure::{AcquireError, Level, NodeErrorKind};
+use tenure::{
+    error::{AcquireError, NodeErrorKind},
+    inspect::Level,
+};
 use tenure_world::{Instead, ProxyKind, Server, Value, World};
 
 use super::node_error;
@@ -123,7 +126,7 @@ fn a_wrong_password_is_still_refused_by_a_proxy_that_demands_auth() {
             panic!("{kind:?} has let her in");
         };
 
-        let kinds: Vec<_> = none.failed.iter().map(tenure::NodeError::kind).collect();
+        let kinds: Vec<_> = none.failed.iter().map(tenure::error::NodeError::kind).collect();
         assert_eq!(kinds, [NodeErrorKind::Denied], "{kind:?}");
     }
 }

@@ -22,7 +22,7 @@ mod testing;
 
 use std::{fmt::Debug, time::Duration};
 
-use tenure::{AcquireError, NodeError, NodeErrorKind};
+use tenure::error::{AcquireError, NodeError, NodeErrorKind};
 use tenure_world::Instead;
 
 /// The error of the first server in a failed acquisition.

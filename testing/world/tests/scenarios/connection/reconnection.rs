@@ -2,7 +2,7 @@
 
 use std::mem;
 
-use tenure::{NodeErrorKind, ReleaseError};
+use tenure::error::{NodeErrorKind, ReleaseError};
 use tenure_world::{Instead, Route, World};
 
 use super::{at_once, kind_of, last_words};

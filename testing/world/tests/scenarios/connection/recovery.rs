@@ -1,6 +1,6 @@
 //! After temporary trouble, a client works as well as a new one.
 
-use tenure::{LossReason, NodeErrorKind, Renewal};
+use tenure::{LossReason, Renewal, error::NodeErrorKind};
 use tenure_world::{Client, Instead, Route, Server, Setup, World};
 
 use super::kind_of;

@@ -1,6 +1,9 @@
 //! Servers that refuse for a while: their troubles, a demotion, and a new password.
 
-use tenure::{InspectError, LossReason, NodeErrorKind, Source};
+use tenure::{
+    LossReason, Source,
+    error::{InspectError, NodeErrorKind},
+};
 use tenure_world::{Server, Trouble, World};
 
 use super::node_error;

@@ -2,7 +2,7 @@
 
 use std::{cell::Cell, mem, rc::Rc};
 
-use tenure::{NodeErrorKind, ReleaseError};
+use tenure::error::{NodeErrorKind, ReleaseError};
 use tenure_world::{Instead, Server, World};
 
 use super::{at_once, byte_by_byte, kind_of, last_words, node_error};

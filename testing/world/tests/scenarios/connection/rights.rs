@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use tenure::{LossReason, NodeErrorKind, ReleaseError};
+use tenure::{
+    LossReason,
+    error::{NodeErrorKind, ReleaseError},
+};
 use tenure_world::World;
 
 use crate::secs;

@@ -1,6 +1,6 @@
 //! Connections that deliver nothing any more, while new ones work.
 
-use tenure::NodeErrorKind;
+use tenure::error::NodeErrorKind;
 use tenure_world::{Route, Setup, World};
 
 use super::kind_of;

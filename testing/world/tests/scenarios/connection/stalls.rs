@@ -2,7 +2,10 @@
 
 use std::{error::Error as _, time::Duration};
 
-use tenure::{NodeErrorKind, Once, Period};
+use tenure::{
+    error::NodeErrorKind,
+    job::{Once, Period},
+};
 use tenure_world::{Client, Instead, Server, Setup, Task, World, sleep};
 
 use super::{kind_of, node_error};

@@ -1,6 +1,6 @@
 //! The outages of `tenure::testing`, on each kind of client: one server, several, and memory.
 
-use tenure::{LossReason, NodeErrorKind, testing};
+use tenure::{LossReason, error::NodeErrorKind, testing};
 use tenure_world::Setup;
 
 use super::kind_of;

@@ -1,6 +1,6 @@
 //! Waits, and their ends.
 
-use tenure::{AcquireError, Wait};
+use tenure::{Wait, error::AcquireError};
 use tenure_world::Setup;
 
 use super::{is_held, wait_for};

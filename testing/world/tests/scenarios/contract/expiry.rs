@@ -1,6 +1,9 @@
 //! Leases and keys that nobody renews.
 
-use tenure::{ExtendError, Loss, LossReason, ReleaseError};
+use tenure::{
+    LossReason,
+    error::{ExtendError, Loss, ReleaseError},
+};
 use tenure_world::Setup;
 
 use super::{for_a_second, is_held, loss_of};

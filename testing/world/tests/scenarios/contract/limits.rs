@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use tenure::{AcquireError, ExtendError, Lease, LockOptions, LossReason, Renewal};
+use tenure::{
+    Lease, LockOptions, LossReason, Renewal,
+    error::{AcquireError, ExtendError},
+};
 use tenure_world::Setup;
 
 use super::is_held;

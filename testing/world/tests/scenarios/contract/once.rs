@@ -1,6 +1,6 @@
 //! Waits for a job that another client runs.
 
-use tenure::{Once, Period};
+use tenure::job::{Once, Period};
 use tenure_world::Setup;
 
 use crate::{in_each, ms, secs};

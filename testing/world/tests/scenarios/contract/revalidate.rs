@@ -1,6 +1,6 @@
 //! Proving that a lease was held without a gap although its validity expired locally.
 
-use tenure::{LockGuard, LossReason, RevalidateError};
+use tenure::{LockGuard, LossReason, error::RevalidateError};
 use tenure_world::{Setup, World};
 
 use super::{for_a_second, is_held, loss_of};

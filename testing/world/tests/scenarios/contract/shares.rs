@@ -1,6 +1,10 @@
 //! Readers and permits, each with a TTL of its own.
 
-use tenure::{AcquireError, ExtendError, ListOptions, LossReason, ReleaseError};
+use tenure::{
+    LossReason,
+    error::{AcquireError, ExtendError, ReleaseError},
+    list::ListOptions,
+};
 use tenure_world::Setup;
 
 use super::{for_a_second, is_held, loss_of, wait_for, without_quorums};

@@ -5,7 +5,7 @@ use std::{
     task::{Context, Waker},
 };
 
-use tenure::{Once, Period};
+use tenure::job::{Once, Period};
 use tenure_world::{Setup, World};
 
 use super::jobs::due;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tenure::{AcquireError, LockOptions, LossReason, RwLock};
+use tenure::{LockOptions, LossReason, RwLock, error::AcquireError};
 use tenure_core::wire;
 use tenure_world::{Client, World, drop_at, timeout};
 

@@ -2,7 +2,10 @@
 
 use std::{cell::RefCell, future::pending, rc::Rc};
 
-use tenure::{AcquireError, Election, InspectError, Lease, LockOptions, LossReason, RunError};
+use tenure::{
+    Election, Lease, LockOptions, LossReason,
+    error::{AcquireError, InspectError, RunError},
+};
 use tenure_world::{Client, Task, World, timeout};
 
 use crate::{

@@ -1,6 +1,10 @@
 //! Jobs that run once per period, while servers fail, clocks step and processes stop.
 
-use tenure::{AcquireError, JobState, Lock, LossReason, Once, Period, PeriodRun, ReleaseError};
+use tenure::{
+    JobState, Lock, LossReason,
+    error::{AcquireError, ReleaseError},
+    job::{Once, Period, PeriodRun},
+};
 use tenure_world::{Client, Gated, Quorum, Server, World};
 
 use crate::{lease::connected, ms, secs};

@@ -2,7 +2,10 @@
 
 use std::time::{Duration, SystemTime};
 
-use tenure::{AcquireError, Calendar, Once, Period, PeriodRun};
+use tenure::{
+    error::AcquireError,
+    job::{Calendar, Once, Period, PeriodRun},
+};
 use tenure_world::{Client, Server, Task, World};
 
 use super::jobs::due;

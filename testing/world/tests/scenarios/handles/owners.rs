@@ -1,6 +1,9 @@
 //! The tasks of one owner share one lease, and its fate.
 
-use tenure::{AcquireError, Lock, LossReason, Owner, ReentrantGuard, ReleaseError};
+use tenure::{
+    Lock, LossReason, Owner, ReentrantGuard,
+    error::{AcquireError, ReleaseError},
+};
 use tenure_world::{Client, Task, World};
 
 use crate::{

@@ -6,7 +6,10 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use tenure::{AcquireError, Calendar, Once, Period, job::ScheduledRuns};
+use tenure::{
+    error::AcquireError,
+    job::{Calendar, Once, Period, ScheduledRuns},
+};
 use tenure_world::{Client, Server, Setup, Task, World, drop_at, sleep};
 
 use super::jobs::due;

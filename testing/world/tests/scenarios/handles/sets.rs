@@ -6,8 +6,8 @@ use std::{
 };
 
 use tenure::{
-    AcquireError, ExtendError, LockOptions, LockSet, LockSetGuard, LossReason, Renewal, RunError,
-    Wait,
+    LockOptions, LockSet, LockSetGuard, LossReason, Renewal, Wait,
+    error::{AcquireError, ExtendError, RunError},
 };
 use tenure_world::{Client, Gated, Server, Setup, Task, World, drop_at};
 

@@ -1,6 +1,9 @@
 //! A call for a job is cancelled before it has its run. The job is then as due as it was before.
 
-use tenure::{Lock, Once, Period, PeriodRun};
+use tenure::{
+    Lock,
+    job::{Once, Period, PeriodRun},
+};
 use tenure_world::{Client, Gated, Server, Setup, Task, World, drop_at};
 
 use super::jobs::due;

@@ -1,6 +1,6 @@
 //! A future that is dropped at any moment leaves no key.
 
-use tenure::{AcquireError, NodeErrorKind};
+use tenure::error::{AcquireError, NodeErrorKind};
 use tenure_world::{Client, Route, Server, World, drop_at, sleep, timeout};
 
 use super::{acquiring, close, connected, has, hold, node_error};

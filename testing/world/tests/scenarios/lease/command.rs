@@ -1,6 +1,6 @@
 //! What the command `tenure` relies on, at the exact times that its own tests cannot arrange.
 
-use tenure::{AcquireError, Wait};
+use tenure::{Wait, error::AcquireError};
 use tenure_world::World;
 
 use crate::{LONG, ms, secs};

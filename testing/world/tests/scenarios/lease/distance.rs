@@ -2,7 +2,10 @@
 
 use std::{error::Error, time::Duration};
 
-use tenure::{Lock, NodeError, NodeErrorKind, Renewal};
+use tenure::{
+    Lock, Renewal,
+    error::{NodeError, NodeErrorKind},
+};
 use tenure_world::{Client, Deployment, Instead, Route, Setup, World};
 
 use super::{acquiring, connected, is_free, node_error};

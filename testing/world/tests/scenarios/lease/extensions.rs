@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use tenure::{ConfigError, ExtendError, LossReason};
+use tenure::{
+    LossReason,
+    error::{ConfigError, ExtendError},
+};
 use tenure_world::{Server, Trouble, World, timeout};
 
 use super::{has, hold, loss_of};

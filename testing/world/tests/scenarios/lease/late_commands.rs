@@ -1,6 +1,6 @@
 //! A command of an earlier attempt or connection must not arrive after its undo.
 
-use tenure::{Lock, NodeErrorKind};
+use tenure::{Lock, error::NodeErrorKind};
 use tenure_world::{Deployment, Instead, Route, Server, Setup, World};
 
 use super::{close, connected, has, hold, node_error};

@@ -1,7 +1,10 @@
 //! The holder learns of a loss in time, by its own clock if nothing else reports it, and does not
 //! create the key again.
 
-use tenure::{Loss, LossReason, ReleaseError};
+use tenure::{
+    LossReason,
+    error::{Loss, ReleaseError},
+};
 use tenure_world::{Route, Server, Setup, World};
 
 use super::{hold, is_free, loss_of};

@@ -1,7 +1,7 @@
 //! Releases that a failover loses: the old primary has confirmed them, and the new one has never
 //! seen them.
 
-use tenure::{LockOptions, LossReason, ReleaseError};
+use tenure::{LockOptions, LossReason, error::ReleaseError};
 use tenure_world::{Client, SentinelGroup, Server, World};
 
 use super::{acquiring, connected, has, hold};

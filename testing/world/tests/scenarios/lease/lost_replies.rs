@@ -1,6 +1,6 @@
 //! The server granted the lock, but its reply was lost.
 
-use tenure::{AcquireError, NodeErrorKind};
+use tenure::error::{AcquireError, NodeErrorKind};
 use tenure_world::{Deployment, Route, Setup, World};
 
 use super::{close, connected, has, hold, node_error};

@@ -22,7 +22,10 @@ mod work;
 
 use std::fmt::Debug;
 
-use tenure::{AcquireError, CloseError, Lock, LockGuard, LossReason, NodeError};
+use tenure::{
+    Lock, LockGuard, LossReason,
+    error::{AcquireError, CloseError, NodeError},
+};
 use tenure_world::{Client, Server, Task, World};
 
 use crate::ms;

@@ -1,6 +1,9 @@
 //! Nobody releases or extends another client's lock.
 
-use tenure::{ExtendError, Holder, Loss, LossReason, ReleaseError, Renewal};
+use tenure::{
+    Holder, LossReason, Renewal,
+    error::{ExtendError, Loss, ReleaseError},
+};
 use tenure_world::World;
 
 use super::{close, has, hold};

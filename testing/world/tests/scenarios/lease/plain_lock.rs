@@ -71,7 +71,7 @@ impl Seller {
         if matches!(kind, LockKind::Tenure) {
             let guard = self.client.lock(&key).ttl(TTL).acquire().await.unwrap();
             self.sell(item).await;
-            return !matches!(guard.release().await, Err(tenure::ReleaseError::NotHeld(_)));
+            return !matches!(guard.release().await, Err(tenure::error::ReleaseError::NotHeld(_)));
         }
         let take = ["SET", &key, self.name, "NX", "PX", &TTL.as_millis().to_string()];
         while !self.server().await.cmd(&take).is_ok() {

@@ -1,6 +1,9 @@
 //! The results of a release, and its repetition until a reply arrives.
 
-use tenure::{Loss, LossReason, NodeErrorKind, ReleaseError, Renewal};
+use tenure::{
+    LossReason, Renewal,
+    error::{Loss, NodeErrorKind, ReleaseError},
+};
 use tenure_world::{Instead, Server, Value, World};
 
 use super::{acquiring, close, has, hold, loss_of};

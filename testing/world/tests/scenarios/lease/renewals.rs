@@ -1,6 +1,9 @@
 //! Which leases are renewed: all that are held, and no others.
 
-use tenure::{Loss, LossReason, ReleaseError, Renewal};
+use tenure::{
+    LossReason, Renewal,
+    error::{Loss, ReleaseError},
+};
 use tenure_world::World;
 
 use super::{acquiring, has, hold, loss_of};

@@ -1,6 +1,6 @@
 //! A holder whose lease has expired asks whether it held the lock without a gap.
 
-use tenure::{LockGuard, LossReason, Renewal, RevalidateError};
+use tenure::{LockGuard, LossReason, Renewal, error::RevalidateError};
 use tenure_world::{Gated, Server, World};
 
 use super::{connected, hold, loss_of};

@@ -1,6 +1,6 @@
 //! A holder that was stopped until its lease expired.
 
-use tenure::{FenceGate, LossReason, Renewal};
+use tenure::{LossReason, Renewal, fence::FenceGate};
 use tenure_world::{Deployment, Setup, World, sleep};
 
 use super::{has, hold, loss_of};

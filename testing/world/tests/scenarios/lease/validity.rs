@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use tenure::{AcquireError, LossReason, NodeErrorKind, Renewal};
+use tenure::{
+    LossReason, Renewal,
+    error::{AcquireError, NodeErrorKind},
+};
 use tenure_world::{Server, World};
 
 use super::{acquiring, connected, hold, loss_of};

@@ -2,7 +2,7 @@
 
 use std::{error::Error, future::pending, rc::Rc};
 
-use tenure::{LossReason, RunError};
+use tenure::{LossReason, error::RunError};
 use tenure_world::World;
 
 use crate::secs;

@@ -1,6 +1,6 @@
 //! What operators do to a server while it has a lock.
 
-use tenure::{LossReason, NodeErrorKind};
+use tenure::{LossReason, error::NodeErrorKind};
 use tenure_world::World;
 
 use super::KEY;

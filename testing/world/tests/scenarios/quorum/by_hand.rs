@@ -2,7 +2,7 @@
 
 use std::{cell::Cell, rc::Rc};
 
-use tenure::AcquireError;
+use tenure::error::AcquireError;
 use tenure_world::{Quorum, World, sleep};
 
 use super::{KEY, ROUND_TRIP, becomes_free, catch_up, copies, delete_key, set};

@@ -5,7 +5,7 @@ use std::{
     rc::Rc,
 };
 
-use tenure::{FencingToken, LockGuard, ReleaseError};
+use tenure::{FencingToken, LockGuard, error::ReleaseError};
 use tenure_world::{Client, Quorum, World, sleep};
 
 use super::{KEY, ROUND_TRIP, acquire_and_release, becomes_free, catch_up, warm_client};

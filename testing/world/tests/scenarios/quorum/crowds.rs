@@ -2,7 +2,7 @@
 
 use std::{cell::Cell, rc::Rc, time::Duration};
 
-use tenure::{AcquireError, Lock};
+use tenure::{Lock, error::AcquireError};
 use tenure_world::{Quorum, Task, World, sleep};
 
 use super::{KEY, catch_up, delete_key, set, warm_client};

@@ -1,7 +1,8 @@
 //! The error when too few of several servers reply.
 
 use tenure::{
-    Client, ExtendError, InspectError, NodeError, NodeErrorKind, NodeErrors, ReleaseError,
+    Client,
+    error::{ExtendError, InspectError, NodeError, NodeErrorKind, NodeErrors, ReleaseError},
 };
 use tenure_world::{Quorum, Server, World};
 

@@ -2,7 +2,7 @@
 
 use std::{rc::Rc, time::Duration};
 
-use tenure::{LockGuard, LossReason, RevalidateError};
+use tenure::{LockGuard, LossReason, error::RevalidateError};
 use tenure_world::{Gated, Route, World};
 
 use super::{KEY, QUEUE, becomes_free, catch_up, copies, delete_key, warm_client};

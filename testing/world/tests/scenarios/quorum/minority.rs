@@ -2,7 +2,7 @@
 
 use std::{cell::Cell, rc::Rc, time::Duration};
 
-use tenure::{NodeErrorKind, Renewal};
+use tenure::{Renewal, error::NodeErrorKind};
 use tenure_world::{Client, Server, Task, World, sleep};
 
 use super::{KEY, acquire_and_release, catch_up, copies, delete_key, set, warm_client};

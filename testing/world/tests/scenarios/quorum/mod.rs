@@ -23,7 +23,10 @@ mod unreachable;
 
 use std::{error::Error as _, fmt::Debug, time::Duration};
 
-use tenure::{AcquireError, Lock, LockGuard, NoQuorum, NodeError, NodeErrorKind};
+use tenure::{
+    Lock, LockGuard,
+    error::{AcquireError, NoQuorum, NodeError, NodeErrorKind},
+};
 use tenure_world::{Client, Quorum, Server, World};
 
 use crate::ms;

@@ -1,6 +1,6 @@
 //! The failure of a minority has no effect, and the failure of a majority is reported.
 
-use tenure::{InspectError, NodeErrorKind};
+use tenure::error::{InspectError, NodeErrorKind};
 use tenure_world::{Client, Quorum, Route, Server, Trouble, World};
 
 use super::{

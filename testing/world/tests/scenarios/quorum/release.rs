@@ -1,6 +1,6 @@
 //! A release reaches every server that may have the key, however late.
 
-use tenure::{Lock, ReleaseError, Token};
+use tenure::{Lock, Token, error::ReleaseError};
 use tenure_world::World;
 
 use super::{

@@ -1,6 +1,9 @@
 //! Nodes that lost the key of a lease get it again, and count from then on.
 
-use tenure::{ExtendError, LockGuard, Loss, LossReason, Renewal};
+use tenure::{
+    LockGuard, LossReason, Renewal,
+    error::{ExtendError, Loss},
+};
 use tenure_world::{Quorum, Server, World};
 
 use super::{KEY, all_vote, becomes_free, catch_up, copies, delete_key, flush, set};

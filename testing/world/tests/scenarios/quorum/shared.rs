@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tenure::AcquireError;
+use tenure::error::AcquireError;
 use tenure_world::{Client, Quorum, Server, World};
 
 use super::{KEY, acquire_and_release, flush, set};

@@ -3,7 +3,7 @@
 //! Reproduces: the server's request to continue was reported as an unexpected reply, which ended
 //! the wait.
 
-use tenure::NodeErrorKind;
+use tenure::error::NodeErrorKind;
 use tenure_world::{Quorum, World};
 
 use super::{KEY, QUEUE, each, failures, no_quorum, warm_client};

@@ -1,6 +1,6 @@
 //! An attempt without a majority, or with a late one, is undone on every server.
 
-use tenure::NodeErrorKind;
+use tenure::error::NodeErrorKind;
 use tenure_world::{Quorum, Route, Server, World};
 
 use super::{KEY, becomes_free, catch_up, copies, each, failures, no_quorum, set, warm_client};

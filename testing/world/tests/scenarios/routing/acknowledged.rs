@@ -1,6 +1,10 @@
 //! `?replicas=N`: grants and renewals that count only once replicas have them.
 
-use tenure::{AcquireError, LossReason, NodeErrorKind, Period};
+use tenure::{
+    LossReason,
+    error::{AcquireError, NodeErrorKind},
+    job::Period,
+};
 use tenure_world::{Server, World};
 
 use super::{Contender, MOMENT, hold};

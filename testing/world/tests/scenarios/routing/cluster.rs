@@ -1,6 +1,9 @@
 //! A cluster: finding the primary of a lock, and following its failover.
 
-use tenure::{AcquireError, LossReason, NodeErrorKind};
+use tenure::{
+    LossReason,
+    error::{AcquireError, NodeErrorKind},
+};
 use tenure_core::topology::Slot;
 use tenure_world::{Instead, Server, Trouble, Value, World};
 

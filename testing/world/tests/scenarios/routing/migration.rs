@@ -1,6 +1,9 @@
 //! Slots that move under holders and waiters.
 
-use tenure::{AcquireError, LossReason, NodeErrorKind};
+use tenure::{
+    LossReason,
+    error::{AcquireError, NodeErrorKind},
+};
 use tenure_world::{Cluster, Server, World};
 
 use super::{Contender, Line, MOMENT, fence_key, has_refused, heard_at, hold, queue_key};

@@ -1,6 +1,6 @@
 //! Services that hide a cluster behind one address, or turn RESP3 off.
 
-use tenure::{Level, LossReason, error::ErrorKind};
+use tenure::{LossReason, error::ErrorKind, inspect::Level};
 use tenure_core::topology::Slot;
 use tenure_world::{Instead, Server, Value, World};
 

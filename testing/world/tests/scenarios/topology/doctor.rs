@@ -1,8 +1,8 @@
 //! What `doctor` and the trials find in time, and how long they take.
 
 use tenure::{
-    NodeErrorKind,
     doctor::{Report, Verdict},
+    error::NodeErrorKind,
 };
 use tenure_world::{Instead, Server, Value, World};
 

@@ -1,6 +1,6 @@
 //! What a refused request leaves behind, and what its error says.
 
-use tenure::AcquireError;
+use tenure::error::AcquireError;
 use tenure_world::{Instead, Server, World};
 
 use crate::{LONG, ms, secs};

@@ -2,7 +2,7 @@
 
 use std::{cell::RefCell, collections::BTreeSet, rc::Rc};
 
-use tenure::{AcquireError, LockGuard, Wait};
+use tenure::{LockGuard, Wait, error::AcquireError};
 use tenure_world::{Client, Instead, Server, Setup, Task, Value, World, sleep};
 
 use super::line::{MAX_PAUSE, output_within, wait};

@@ -3,7 +3,7 @@
 
 use std::{cell::RefCell, rc::Rc, time::Duration};
 
-use tenure::{AcquireError, LockGuard, Wait};
+use tenure::{LockGuard, Wait, error::AcquireError};
 use tenure_world::{Gated, Route, Task, World, sleep, timeout};
 
 use super::line::{AT_ONCE, GRANT_TTL, Line, hold, lock, nothing_is_left, output_within, wait};

@@ -1,7 +1,7 @@
 //! Dead waiters that are still in the queue: together they delay others by at most one grant,
 //! however many they are.
 
-use tenure::{AcquireError, NodeErrorKind};
+use tenure::error::{AcquireError, NodeErrorKind};
 use tenure_world::{Instead, Value, World};
 
 use super::line::{

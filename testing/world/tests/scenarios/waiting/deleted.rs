@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tenure::Level;
+use tenure::inspect::Level;
 use tenure_world::{Instead, Server, Value, World};
 
 use super::line::{AT_ONCE, Line, hold};

@@ -1,7 +1,7 @@
 //! Holders of other libraries: their release sends no message, so the head of the queue has the
 //! server report it.
 
-use tenure::{AcquireError, Holder, TtlLeft};
+use tenure::{Holder, TtlLeft, error::AcquireError};
 use tenure_world::World;
 
 use super::line::{AT_ONCE, Line, crowd, hold, lock, nothing_is_left};

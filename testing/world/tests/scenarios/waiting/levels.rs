@@ -1,6 +1,6 @@
 //! Waiters at servers that notify them over a second connection, or not at all.
 
-use tenure::Level;
+use tenure::inspect::Level;
 use tenure_core::script;
 use tenure_world::{Instead, Received, Value, World};
 

@@ -2,7 +2,10 @@
 
 use std::{cell::RefCell, rc::Rc, time::Duration};
 
-use tenure::{AcquireError, Lock, LockGuard, ReleaseError};
+use tenure::{
+    Lock, LockGuard,
+    error::{AcquireError, ReleaseError},
+};
 use tenure_world::{Client, Server, Task, World};
 
 use crate::{LONG, ms, secs};

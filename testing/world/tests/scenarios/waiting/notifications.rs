@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tenure::AcquireError;
+use tenure::error::AcquireError;
 use tenure_world::{Instead, Quorum, Server, Value, World};
 
 use super::line::{AT_ONCE, FENCE, Line, MAX_PAUSE, crowd, hold, lock, wait};

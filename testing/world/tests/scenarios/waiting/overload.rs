@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use tenure::{AcquireError, LockGuard, Wait, error::ErrorKind};
+use tenure::{
+    LockGuard, Wait,
+    error::{AcquireError, ErrorKind},
+};
 use tenure_testkit::scale;
 use tenure_world::{Client, Server, Setup, Task, World, sleep, timeout};
 

@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use tenure::{AcquireError, LockGuard, NodeErrorKind};
+use tenure::{
+    LockGuard,
+    error::{AcquireError, NodeErrorKind},
+};
 use tenure_world::{Client, Received, Server, World};
 
 use super::line::{AT_ONCE, Line, QUEUE, hold, lock, output_within, wait};

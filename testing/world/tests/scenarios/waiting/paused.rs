@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tenure::AcquireError;
+use tenure::error::AcquireError;
 use tenure_world::{Client, Server, Task, World};
 
 use crate::{ms, secs};

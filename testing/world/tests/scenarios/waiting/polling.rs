@@ -1,7 +1,7 @@
 //! Servers without messages, or users without permission for channels: waiters poll, and keep their
 //! deadlines.
 
-use tenure::AcquireError;
+use tenure::error::AcquireError;
 use tenure_world::World;
 
 use super::line::{AT_ONCE, Line, MAX_PAUSE, hold, lock, nothing_is_left};

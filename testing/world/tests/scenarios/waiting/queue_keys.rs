@@ -1,6 +1,6 @@
 //! Entries of the queue that are lost, late or left over.
 
-use tenure::AcquireError;
+use tenure::error::AcquireError;
 use tenure_world::{Gated, World};
 
 use super::line::{

@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use tenure::{AcquireError, Lock};
+use tenure::{Lock, error::AcquireError};
 use tenure_world::{Client, Deployment, Server, Setup, Task, World, now, sleep, timeout};
 
 use super::line::crowd;

@@ -6,7 +6,12 @@
 
 mod trials;
 
-use tenure::{Batcher, ListOptions, Lock, Once, Owner, Period, PeriodRun, data::cmd};
+use tenure::{
+    Batcher, Lock, Owner,
+    data::cmd,
+    job::{Once, Period, PeriodRun},
+    list::ListOptions,
+};
 use tenure_world::sleep;
 
 use self::trials::{KEY, KEYS, Stage, at_one_server, call, everywhere};
@@ -134,7 +139,7 @@ dropped!(owner, everywhere, |stage| [owner = Owner::new(), lock = stage.lock()] 
     let outer = owner.acquire(&lock).await?;
     let inner = owner.try_acquire(&lock).await?.unwrap();
     _ = outer.release().await;
-    Ok::<_, tenure::AcquireError>(inner.release().await)
+    Ok::<_, tenure::error::AcquireError>(inner.release().await)
 });
 dropped!(owner_for_work, at_one_server, |stage| [
     owner = Owner::new(), lock = stage.lock()

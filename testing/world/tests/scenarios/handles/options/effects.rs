@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tenure::{AcquireError, LockKey, LossReason};
+use tenure::{LockKey, LossReason, error::AcquireError};
 use tenure_core::wire;
 use tenure_world::{Server, timeout};
 

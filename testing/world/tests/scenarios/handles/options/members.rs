@@ -3,8 +3,9 @@
 use std::cell::Cell;
 
 use tenure::{
-    AcquireError, Lease, Lock, LockGuard, LockOptions, LockSetGuard, Once, Owner, Period,
-    PeriodRun, ReentrantGuard,
+    Lease, Lock, LockGuard, LockOptions, LockSetGuard, Owner, ReentrantGuard,
+    error::AcquireError,
+    job::{Once, Period, PeriodRun},
 };
 use tenure_world::{Client, Server, Setup, World};
 

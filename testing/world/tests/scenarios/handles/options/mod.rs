@@ -7,7 +7,7 @@ mod members;
 
 use std::{fs, path::Path};
 
-use tenure::{AcquireError, LockOptions, OtherLibraries, Renewal};
+use tenure::{LockOptions, OtherLibraries, Renewal, error::AcquireError};
 use tenure_world::Setup;
 
 use self::{

@@ -3,7 +3,11 @@
 
 use std::time::Duration;
 
-use tenure::{AcquireError, FenceGate, LockGuard, NodeErrorKind};
+use tenure::{
+    LockGuard,
+    error::{AcquireError, NodeErrorKind},
+    fence::FenceGate,
+};
 use tenure_world::{Client, Quorum, World};
 
 use crate::{

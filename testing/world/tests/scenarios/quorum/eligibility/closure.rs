@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tenure::NodeErrorKind;
+use tenure::error::NodeErrorKind;
 use tenure_world::{Server, World};
 
 use crate::{

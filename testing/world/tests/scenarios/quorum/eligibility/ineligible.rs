@@ -1,6 +1,6 @@
 //! An ineligible server gets all requests, but its replies are no votes.
 
-use tenure::{ExtendError, NodeErrorKind, RevalidateError};
+use tenure::error::{ExtendError, NodeErrorKind, RevalidateError};
 use tenure_world::World;
 
 use crate::{

@@ -8,7 +8,10 @@ use std::{
     time::Duration,
 };
 
-use tenure::{AcquireError, FencingToken, Lease, LockOptions, error::RunError};
+use tenure::{
+    FencingToken, Lease, LockOptions,
+    error::{AcquireError, RunError},
+};
 use tenure_testkit::Rng;
 use tenure_world::{Server, Speed, now, sleep, timeout};
 

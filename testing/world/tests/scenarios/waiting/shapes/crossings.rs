@@ -2,7 +2,10 @@
 
 use std::{cell::RefCell, collections::BTreeSet, rc::Rc};
 
-use tenure::{Lock, Once, Period};
+use tenure::{
+    Lock,
+    job::{Once, Period},
+};
 use tenure_world::{Client, Setup, Task, World, sleep};
 
 use super::{
