@@ -147,10 +147,7 @@ impl Held {
 /// string costs much less than a `Buffer`.
 fn decoded(reply: Reply) -> Value {
     match reply {
-        Reply::Bytes(bytes) => match String::from_utf8(bytes) {
-            Ok(text) => Value::Text(text),
-            Err(error) => Value::Text(String::from_utf8_lossy(error.as_bytes()).into_owned()),
-        },
+        Reply::Bytes(bytes) => Value::Text(String::from_utf8_lossy(&bytes).into_owned()),
         Reply::List(replies) => Value::List(replies.into_iter().map(decoded).collect()),
         Reply::Nil | Reply::Integer(_) => reply.into(),
     }

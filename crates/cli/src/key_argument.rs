@@ -8,7 +8,7 @@ use tenure_core::Shown;
 pub(crate) fn of(key: &[u8]) -> String {
     // No argument can contain NUL.
     if key.contains(&0) {
-        return format!("--key-hex {}", hex(key));
+        return format!("--key-hex {}", hex::encode(key));
     }
     let word = match std::str::from_utf8(key) {
         Ok(text) if text.chars().all(needs_no_quotes) => text.to_owned(),
@@ -20,11 +20,6 @@ pub(crate) fn of(key: &[u8]) -> String {
         _ => with_escapes(key),
     };
     if key.starts_with(b"-") { format!("-- {word}") } else { word }
-}
-
-/// The value of `--key-hex`.
-pub(crate) fn hex(key: &[u8]) -> String {
-    key.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 fn needs_no_quotes(letter: char) -> bool {

@@ -11,48 +11,47 @@ use crate::{
 /// Appends `state`, `reason` if the lock is neither held nor free, and its activity.
 pub(crate) fn with_holding(object: Object, judgement: &Judgement) -> Object {
     let Judgement { holding, activity, .. } = judgement;
-    let object = object.text("state", Some(holding.id())).text("reason", holding.reason());
+    let object = object.with("state", holding.id()).with("reason", holding.reason());
     with_activity(object, *activity)
 }
 
 pub(crate) fn with_activity(object: Object, activity: Activity) -> Object {
     object
-        .flag_or_null("overloaded", activity.overloaded)
-        .flag("changing_hands", activity.is_changing_hands)
+        .with("overloaded", activity.overloaded)
+        .with("changing_hands", activity.is_changing_hands)
 }
 
 /// Appends the job that the lock protects.
 pub(crate) fn with_job(object: Object, judgement: &Judgement) -> Object {
     let job = judgement.job.as_ref();
-    let object = object
-        .object("job", job.map(of_job))
-        .object("last_run", judgement.last_run().map(of_past_run));
+    let object =
+        object.with("job", job.map(of_job)).with("last_run", judgement.last_run().map(of_past_run));
     if let Some(runs) = judgement.scheduled_runs() {
-        return object.object("schedule", Some(of_schedule(runs)));
+        return object.with("schedule", of_schedule(runs));
     }
     match job.and_then(|job| job.schedule.error()) {
-        Some(error) => object.text("schedule_error", Some(error)),
+        Some(error) => object.with("schedule_error", error),
         None => object,
     }
 }
 
 fn of_job(job: &Job) -> Object {
     Object::new()
-        .text("state", Some(job.outcome.id()))
-        .flag_or_null("failed", job.has_failed())
-        .flag_or_null("missed", job.has_missed())
-        .flag_or_null("overdue", job.is_overdue())
-        .flag("retired", job.is_retired())
+        .with("state", job.outcome.id())
+        .with("failed", job.has_failed())
+        .with("missed", job.has_missed())
+        .with("overdue", job.is_overdue())
+        .with("retired", job.is_retired())
 }
 
 fn of_schedule(runs: &ScheduledRuns) -> Object {
     Object::new()
-        .text("cron", Some(&runs.expression))
-        .text("tz", Some(&runs.zone))
-        .text("next", runs.next.as_deref())
-        .number("next_in_ms", runs.next_in.map(ms))
-        .flag("missed", runs.missed.is_some())
-        .text("missed_at", runs.missed.as_deref())
+        .with("cron", runs.expression.as_str())
+        .with("tz", runs.zone.as_str())
+        .with("next", runs.next.as_deref())
+        .with("next_in_ms", runs.next_in.map(ms))
+        .with("missed", runs.missed.is_some())
+        .with("missed_at", runs.missed.as_deref())
 }
 
 /// The record of the last run of a job.
@@ -64,13 +63,13 @@ fn of_past_run(run: &PastRun) -> Object {
         _ => ("unknown", None, None),
     };
     Object::new()
-        .text("state", Some(state))
-        .text("holder", Some(&run.holder.decoded()))
-        .number("began_ms_ago", run.began_ago.map(ms))
-        .number("took_ms", took.map(ms))
-        .number("exit_code", code.and_then(|code| u64::try_from(code).ok()))
-        .number("attempt", Some(run.attempt))
-        .number("fence", Some(run.fencing_token))
+        .with("state", state)
+        .with("holder", run.holder.decoded())
+        .with("began_ms_ago", run.began_ago.map(ms))
+        .with("took_ms", took.map(ms))
+        .with("exit_code", code.and_then(|code| u64::try_from(code).ok()))
+        .with("attempt", run.attempt)
+        .with("fence", run.fencing_token.get())
 }
 
 /// Appends the state of a lock. `holder` names its holder, if there is one.
@@ -88,7 +87,7 @@ pub(crate) fn with_inspection(
         waiters.iter().map(|waiter| {
             let object = Object::new()
                 .holder("holder", Some(&waiter.holder))
-                .number("waiting_ms", inspection.waiting_for(waiter).map(ms));
+                .with("waiting_ms", inspection.waiting_for(waiter).map(ms));
             match waiter.share {
                 Some(share) => with_terms(object, share),
                 None => object,
@@ -101,17 +100,17 @@ pub(crate) fn with_inspection(
         _ => "unverified",
     };
     let object = object
-        .flag("held", held.is_some())
-        .text("holder", holder)
-        .flag("foreign", held.as_ref().is_some_and(|held| held.holder.is_foreign()))
-        .number("ttl_ms", left.map(ms))
-        .number("held_ms", since.map(ms))
-        .number("last_fence", last_number.map(tenure::FencingToken::get))
-        .text("fault", fault.map(|fault| fault.to_string()).as_deref())
-        .text("source", Some(source))
-        .number("waiting", *waiting)
-        .objects_or_null("waiters", waiters);
-    let object = if inspection.has_leader { object.flag("leader", true) } else { object };
+        .with("held", held.is_some())
+        .with("holder", holder)
+        .with("foreign", held.as_ref().is_some_and(|held| held.holder.is_foreign()))
+        .with("ttl_ms", left.map(ms))
+        .with("held_ms", since.map(ms))
+        .with("last_fence", last_number.map(tenure::FencingToken::get))
+        .with("fault", fault.map(|fault| fault.to_string()))
+        .with("source", source)
+        .with("waiting", *waiting)
+        .with("waiters", waiters.map(Iterator::collect::<Vec<_>>));
+    let object = if inspection.has_leader { object.with("leader", true) } else { object };
     match &inspection.shares {
         Some(shares) => with_shares(object, shares),
         None => object,
@@ -121,16 +120,16 @@ pub(crate) fn with_inspection(
 fn with_shares(object: Object, shares: &Shares) -> Object {
     let holders = shares.holders.iter().map(|one| {
         let object = Object::new().holder("holder", Some(&one.holder));
-        with_terms(object, one.share).number("ttl_ms", Some(ms(one.ttl_left)))
+        with_terms(object, one.share).with("ttl_ms", ms(one.ttl_left))
     });
     object
-        .number("share_count", Some(shares.count))
-        .number("permits_in_use", Some(shares.permits_in_use))
+        .with("share_count", shares.count)
+        .with("permits_in_use", shares.permits_in_use)
         .objects("shares", holders)
 }
 
 /// Appends the permits and the limit of a share.
 pub(crate) fn with_terms(object: Object, share: Share) -> Object {
     let limit = if share == Share::READER { None } else { Some(share.limit()) };
-    object.number("permits", Some(share.permits())).number("limit", limit)
+    object.with("permits", share.permits()).with("limit", limit)
 }

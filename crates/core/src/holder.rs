@@ -1,7 +1,9 @@
 //! The holder of a lock, as it is shown to people. This never includes the secret part of a tenure
 //! lock token.
 
-use std::{fmt, fmt::Write as _, sync::Arc, time::Duration};
+use std::{borrow::Cow, fmt, sync::Arc, time::Duration};
+
+use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
 
 use crate::{Share, Shown};
 
@@ -12,9 +14,12 @@ use crate::{Share, Shown};
 /// assert_eq!(tenure::HolderLabel::new("billing")?.decoded(), "billing");
 /// # Ok::<_, tenure::error::LabelError>(())
 /// ```
-// Stored percent-encoded, except for printable ASCII other than `%`.
+// Stored percent-encoded.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct HolderLabel(Arc<str>);
+
+/// The ASCII characters that a stored label encodes. It also encodes every byte beyond ASCII.
+const ENCODED: &AsciiSet = &CONTROLS.add(b' ').add(b'%');
 
 impl HolderLabel {
     /// The maximum length, in bytes of UTF-8.
@@ -36,16 +41,7 @@ impl HolderLabel {
     }
 
     pub(crate) fn of_any_length(label: &str) -> Self {
-        let mut encoded = String::with_capacity(label.len());
-        for byte in label.bytes() {
-            if byte.is_ascii_graphic() && byte != b'%' {
-                encoded.push(char::from(byte));
-            } else {
-                // Writing into a String cannot fail.
-                _ = write!(encoded, "%{byte:02X}");
-            }
-        }
-        Self(encoded.into())
+        Self(Cow::from(utf8_percent_encode(label, ENCODED)).into())
     }
 
     /// The percent-encoded label, as stored in a token.
@@ -64,22 +60,8 @@ impl HolderLabel {
     /// characters.
     #[must_use]
     pub fn decoded(&self) -> String {
-        let mut bytes = Vec::with_capacity(self.0.len());
-        let mut rest = self.0.as_bytes();
-        while let [first, tail @ ..] = rest {
-            let code = tail.get(..2).and_then(|hex| std::str::from_utf8(hex).ok());
-            match (first, code.and_then(|hex| u8::from_str_radix(hex, 16).ok())) {
-                (b'%', Some(byte)) => {
-                    bytes.push(byte);
-                    rest = tail.get(2..).unwrap_or_default();
-                }
-                _ => {
-                    bytes.push(*first);
-                    rest = tail;
-                }
-            }
-        }
-        String::from_utf8(bytes).unwrap_or_else(|_| self.0.to_string())
+        let decoded = percent_decode_str(&self.0).decode_utf8();
+        decoded.map_or_else(|_| self.0.to_string(), Cow::into_owned)
     }
 }
 
@@ -281,6 +263,24 @@ mod tests {
         }
         assert_eq!(HolderLabel::new(&"x".repeat(65)), Err(LabelError { bytes: 65 }));
         assert_eq!(HolderLabel::new("tab\tend").unwrap().to_string(), "tab\\tend");
+    }
+
+    #[test]
+    fn a_label_keeps_only_printable_ascii_other_than_the_percent_sign() {
+        for byte in 0..=0x7f_u8 {
+            let text = char::from(byte).to_string();
+            let is_kept = byte.is_ascii_graphic() && byte != b'%';
+            let stored = if is_kept { text.clone() } else { format!("%{byte:02X}") };
+            assert_eq!(HolderLabel::new(&text).unwrap().encoded(), stored);
+        }
+        assert_eq!(HolderLabel::new("é库").unwrap().encoded(), "%C3%A9%E5%BA%93");
+    }
+
+    #[test]
+    fn a_percent_sign_without_two_hex_digits_stays() {
+        for stored in ["%+A", "%-1", "%4", "%", "%FF"] {
+            assert_eq!(HolderLabel::from_encoded(stored).decoded(), stored);
+        }
     }
 
     #[test]

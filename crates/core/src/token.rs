@@ -37,9 +37,11 @@ impl Token {
     #[doc(hidden)]
     #[must_use]
     pub fn new(random: u128, label: &HolderLabel) -> Self {
-        // Build the text by hand, since `format!` is slower.
-        let digits = random.to_be_bytes().map(|byte| [hex_digit(byte >> 4), hex_digit(byte & 0xf)]);
-        let secret = str::from_utf8(digits.as_flattened()).unwrap_or_default();
+        // This is on the path of every attempt, where `format!` is too slow.
+        let mut digits = [0; SECRET_DIGITS];
+        // The buffer has the exact size, so this cannot fail.
+        _ = hex::encode_to_slice(random.to_be_bytes(), &mut digits);
+        let secret = str::from_utf8(&digits).unwrap_or_default();
         let text = [secret, "@", label.encoded()].concat();
         // The new token cannot look like a share's, whose suffix begins with `%p`: in an encoded
         // label, two hex digits follow each `%`.
@@ -98,10 +100,6 @@ pub(crate) fn is_of_candidate(value: &[u8]) -> bool {
     let secret = value.get(..SECRET_DIGITS).and_then(|secret| str::from_utf8(secret).ok());
     let bits = secret.and_then(|secret| u128::from_str_radix(secret, 16).ok());
     bits.is_some_and(|bits| bits == candidate_bits(bits)) && !Holder::from_value(value).is_foreign()
-}
-
-const fn hex_digit(value: u8) -> u8 {
-    if value < 10 { b'0' + value } else { b'a' + value - 10 }
 }
 
 /// Hashes only the text, as [`Borrow`] requires.

@@ -194,15 +194,8 @@ pub(super) fn key_hex() -> Arg {
 
 /// Parses a key in hex.
 pub(crate) fn hex_bytes(text: &str) -> Result<Vec<u8>, String> {
-    let digit = |digit: &u8| char::from(*digit).to_digit(16).and_then(|d| u8::try_from(d).ok());
-    let byte = |pair: &[u8]| match pair {
-        [high, low] => Some(digit(high)? * 16 + digit(low)?),
-        _ => None,
-    };
-    let bytes = text.as_bytes().chunks(2).map(byte).collect::<Option<Vec<_>>>();
-    bytes.ok_or_else(|| {
-        "a key in hex has two digits from 0 to 9 and a to f for each byte".to_owned()
-    })
+    hex::decode(text)
+        .map_err(|_| "a key in hex has two digits from 0 to 9 and a to f for each byte".to_owned())
 }
 
 /// The value of [`key_hex`].

@@ -4,8 +4,6 @@ use std::fmt::{Display, Write as _};
 
 use tenure_core::Shown;
 
-use crate::key_argument;
-
 /// Text to which gauges are appended. Writing into a `String` cannot fail.
 #[derive(Debug, Default)]
 pub(super) struct Gauges(String);
@@ -44,7 +42,7 @@ impl Gauges {
             let label = shown.replace('\\', r"\\").replace('"', r#"\""#);
             _ = write!(self.0, "{name}{{key=\"{label}\"");
             if shown.as_bytes() != *key {
-                _ = write!(self.0, ",key_hex=\"{}\"", key_argument::hex(key));
+                _ = write!(self.0, ",key_hex=\"{}\"", hex::encode(key));
             }
             _ = writeln!(self.0, "}} {value}");
         }

@@ -57,7 +57,7 @@ async fn lock(State(board): State<SharedBoard>, Query(parameters): Parameters) -
 
 async fn servers(State(board): State<SharedBoard>, deployment: Deployment) -> Response {
     board.refresh_for_page().await;
-    json(api::servers(&board.lock(), Instant::now()).text("deployment", deployment.name()))
+    json(api::servers(&board.lock(), Instant::now()).with("deployment", deployment.name()))
 }
 
 async fn gauges(State(board): State<SharedBoard>) -> Response {

@@ -69,15 +69,15 @@ pub(super) fn json(
     let object = Object::new()
         .key(name)
         .prefix(prefix)
-        .text("id", Some(&key_argument::hex(name)))
-        .text("kind", Some(lock.kind.as_str()));
+        .with("id", hex::encode(name))
+        .with("kind", lock.kind.as_str());
     let object = with_holding(object, judgement);
     let object = if judgement.is_known() {
         with_inspection(object, inspection, holder.as_deref())
     } else {
-        object.text("held", None)
+        object.with("held", None::<bool>)
     };
-    with_job(object.number("longest_wait_ms", longest_wait(inspection).map(ms)), judgement)
+    with_job(object.with("longest_wait_ms", longest_wait(inspection).map(ms)), judgement)
 }
 
 fn holder(holding: &Holding, inspection: &Inspection) -> Option<String> {

@@ -7,7 +7,6 @@ use tenure::{
     job::{Once, PastRun, PeriodRun},
 };
 
-use super::utc;
 use crate::{
     args::{JobArgs, PeriodKind},
     duration::seconds,
@@ -187,7 +186,24 @@ pub(super) fn period_of(job: &JobArgs, run: &PeriodRun) -> Option<String> {
     match &job.kind {
         #[cfg(feature = "cron")]
         PeriodKind::Cron(calendar) => run.scheduled().map(|time| calendar.format(time)),
-        PeriodKind::Every(_) => run.scheduled().map(utc::format),
+        PeriodKind::Every(_) => run.scheduled().and_then(in_utc),
         PeriodKind::Named(name) => Some(name.clone()),
+    }
+}
+
+/// The time in whole seconds, in the format of RFC 3339, as schedules print it.
+fn in_utc(time: SystemTime) -> Option<String> {
+    let time = jiff::Timestamp::try_from(time).ok()?;
+    Some(time.strftime("%Y-%m-%dT%H:%M:%S+00:00").to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_period_begins_at_a_whole_second_with_a_numeric_offset() {
+        let time = SystemTime::UNIX_EPOCH + Duration::from_millis(951_868_799_500);
+        assert_eq!(in_utc(time).unwrap(), "2000-02-29T23:59:59+00:00");
     }
 }

@@ -9,7 +9,6 @@ mod report;
 mod schedule;
 mod supervise;
 mod under_lock;
-mod utc;
 
 use std::{
     collections::HashSet,

@@ -194,32 +194,32 @@ impl RunRecord {
         let mut report = Object::new()
             .key(wanted.key.as_encoded_bytes())
             .prefix(&wanted.prefix)
-            .text("outcome", Some(self.outcome))
-            .text("reason", self.reason.as_deref())
-            .number("exit_code", Some(code))
-            .number("waited_ms", Some(milliseconds(self.waited)))
-            .number("held_ms", self.acquired_at.map(|_| milliseconds(self.held())))
-            .number("fence", self.fence(0))
-            .number("child_status", status)
-            .number("child_signal", signal)
+            .with("outcome", self.outcome)
+            .with("reason", self.reason.as_deref())
+            .with("exit_code", code)
+            .with("waited_ms", milliseconds(self.waited))
+            .with("held_ms", self.acquired_at.map(|_| milliseconds(self.held())))
+            .with("fence", self.fence(0))
+            .with("child_status", status)
+            .with("child_signal", signal)
             .holder("holder", self.holder.as_ref().or(taken_by))
-            .text("lost", self.lost.as_ref().map(LossReason::name))
+            .with("lost", self.lost.as_ref().map(LossReason::name))
             .holder("taken_by", taken_by)
             .slots(self.slots(0));
         if let Some(period) = self.grants.first().and_then(|grant| grant.period.as_deref()) {
-            report = report.text("period", Some(period));
+            report = report.with("period", period);
         }
         if wanted.also.is_empty() {
             return report.line();
         }
         let also = wanted.keys().enumerate().skip(1).map(|(index, key)| {
             let lock = Object::new().key(key.as_encoded_bytes());
-            lock.number("fence", self.fence(index)).slots(self.slots(index))
+            lock.with("fence", self.fence(index)).slots(self.slots(index))
         });
         let prefix = wanted.prefix.as_str().as_bytes();
         let lost_key = self.lost_key.as_ref().and_then(|key| key.as_bytes().strip_prefix(prefix));
         let lost_key = lost_key.map(String::from_utf8_lossy);
-        report.objects("also", also).text("lost_key", lost_key.as_deref()).line()
+        report.objects("also", also).with("lost_key", lost_key.as_deref()).line()
     }
 
     fn fence(&self, index: usize) -> Option<u64> {

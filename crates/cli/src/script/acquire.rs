@@ -55,9 +55,9 @@ pub(super) fn hand_out(
         Object::new()
             .key(wanted.lock.key.as_encoded_bytes())
             .prefix(&wanted.lock.prefix)
-            .text("token", Some(guard.token().as_str()))
-            .number("fence", Some(fencing_token.get()))
-            .number("ttl_ms", ttl_ms)
+            .with("token", guard.token().as_str())
+            .with("fence", fencing_token.get())
+            .with("ttl_ms", ttl_ms)
             .slots(guard.slots())
             .line()
     } else {

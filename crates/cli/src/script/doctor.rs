@@ -52,15 +52,15 @@ fn unavailable(report: &Report, wanted: &DoctorArgs) -> Failure {
 /// The report, as `--json` prints it.
 pub(crate) fn json(report: &Report) -> Object {
     let guarantee = Object::new()
-        .text("id", Some(report.guarantee.id()))
-        .text("exclusion", Some(report.guarantee.exclusion()))
-        .text("numbers", Some(report.guarantee.numbers()));
+        .with("id", report.guarantee.id())
+        .with("exclusion", report.guarantee.exclusion())
+        .with("numbers", report.guarantee.numbers());
     Object::new()
-        .text("verdict", Some(report.verdict().id()))
-        .text("setup", Some(report.setup.id()))
-        .number("ttl_ms", u64::try_from(report.ttl.as_millis()).ok())
-        .object("guarantee", Some(guarantee))
-        .object("crash", report.crash.map(crash))
+        .with("verdict", report.verdict().id())
+        .with("setup", report.setup.id())
+        .with("ttl_ms", u64::try_from(report.ttl.as_millis()).ok())
+        .with("guarantee", guarantee)
+        .with("crash", report.crash.map(crash))
         .objects("servers", report.servers.iter().map(server))
         .objects("replicas", report.replicas.iter().map(member))
         .objects("sentinels", report.sentinels.iter().map(member))
@@ -70,42 +70,42 @@ pub(crate) fn json(report: &Report) -> Object {
 
 fn crash(crash: Crash) -> Object {
     Object::new()
-        .flag_or_null("second_holder", crash.second_holder)
-        .text("outage", Some(crash.outage.id()))
-        .text("meaning", Some(&crash.to_string()))
+        .with("second_holder", crash.second_holder)
+        .with("outage", crash.outage.id())
+        .with("meaning", crash.to_string())
 }
 
 fn server(server: &Server) -> Object {
     Object::new()
-        .text("node", Some(&server.name))
-        .flag("votes", server.votes)
-        .flag_or_null("grants_locks", server.grants_locks)
-        .text("version", server.version.as_deref())
-        .text("level", server.level.map(|level| level.to_string()).as_deref())
-        .number("replicas", server.replicas)
-        .signed("clock_offset_ms", server.clock_offset_ms)
-        .number("used_memory", server.used_memory)
-        .number("fence_keys", server.fence_keys)
+        .with("node", server.name.as_str())
+        .with("votes", server.votes)
+        .with("grants_locks", server.grants_locks)
+        .with("version", server.version.as_deref())
+        .with("level", server.level.map(|level| level.to_string()))
+        .with("replicas", server.replicas)
+        .with("clock_offset_ms", server.clock_offset_ms)
+        .with("used_memory", server.used_memory)
+        .with("fence_keys", server.fence_keys)
 }
 
 fn member(member: &Member) -> Object {
     Object::new()
-        .text("node", Some(&member.name))
-        .text("primary", member.primary.as_deref())
-        .flag("answers", member.answers)
-        .signed("clock_offset_ms", member.clock_offset_ms)
+        .with("node", member.name.as_str())
+        .with("primary", member.primary.as_deref())
+        .with("answers", member.answers)
+        .with("clock_offset_ms", member.clock_offset_ms)
 }
 
 fn finding(finding: &Finding) -> Object {
     let figures = finding.figures.iter().fold(Object::new(), |all, (name, figure)| match figure {
-        Figure::Number(number) => all.signed(name, Some(*number)),
-        figure => all.text(name, Some(&figure.to_string())),
+        Figure::Number(number) => all.with(name, *number),
+        figure => all.with(name, figure.to_string()),
     });
     Object::new()
-        .text("id", Some(finding.id))
-        .text("severity", Some(finding.severity.id()))
-        .text("node", finding.server.as_deref())
-        .text("meaning", Some(&finding.meaning))
-        .text("remedy", Some(&finding.remedy))
-        .object("figures", Some(figures))
+        .with("id", finding.id)
+        .with("severity", finding.severity.id())
+        .with("node", finding.server.as_deref())
+        .with("meaning", finding.meaning.as_str())
+        .with("remedy", finding.remedy.as_str())
+        .with("figures", figures)
 }

@@ -27,7 +27,7 @@ pub(crate) fn init(wanted: &InitArgs) -> Result<u8, Failure> {
         error => indeterminate("cannot open the servers", &error),
     })?;
     show(&if wanted.json {
-        let json = |report| node::json(report).flag("opened", report.is_opened);
+        let json = |report| node::json(report).with("opened", report.is_opened);
         Object::new().objects("nodes", reports.iter().map(json)).line()
     } else {
         reports.iter().map(line).collect()

@@ -83,8 +83,8 @@ fn line(wanted: &LeaderArgs, leader: Option<&Leader>) -> String {
     Object::new()
         .key(wanted.lock.key.as_encoded_bytes())
         .prefix(&wanted.lock.prefix)
-        .text("value", value)
-        .number("fence", leader.map(|leader| leader.fencing_token.get()))
+        .with("value", value)
+        .with("fence", leader.map(|leader| leader.fencing_token.get()))
         .line()
 }
 

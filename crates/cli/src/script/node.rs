@@ -25,12 +25,12 @@ pub(super) fn lines(report: &NodeReport, tried_ttl: Option<Duration>) -> String 
 pub(super) fn json(report: &NodeReport) -> Object {
     let reason = report.trouble.as_ref().map(|error| chain(error));
     Object::new()
-        .text("node", Some(&report.node))
-        .flag("votes", reason.is_none())
-        .text("reason", reason.as_deref())
-        .number("votes_in_ms", report.trouble.as_ref().and_then(votes_in_ms))
-        .text("level", report.level.map(|level| level.to_string()).as_deref())
-        .text("eviction_policy", report.eviction_policy.as_deref())
+        .with("node", report.node.as_str())
+        .with("votes", reason.is_none())
+        .with("reason", reason.as_deref())
+        .with("votes_in_ms", report.trouble.as_ref().and_then(votes_in_ms))
+        .with("level", report.level.map(|level| level.to_string()))
+        .with("eviction_policy", report.eviction_policy.as_deref())
 }
 
 /// Returns the time until a server grants locks again by itself, in milliseconds.

@@ -55,7 +55,7 @@ pub(crate) fn ping(wanted: &PingArgs, all: Option<WaitForAll>) -> Result<u8, Fai
     let are_enough = granting >= needed;
     show(&if wanted.json {
         let nodes = reports.iter().map(node::json);
-        Object::new().flag("available", are_enough).objects("nodes", nodes).line()
+        Object::new().with("available", are_enough).objects("nodes", nodes).line()
     } else {
         let tried_ttl = all.and_then(|all| all.max_ttl).unwrap_or(DEFAULT_MAX_TTL);
         // Only the servers of a quorum have markers. Without a majority, asking them again could

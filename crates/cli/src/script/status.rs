@@ -69,7 +69,7 @@ pub(crate) fn status(wanted: &StatusArgs) -> Result<u8, Failure> {
     let text = if wanted.json {
         let object = json(&wanted.lock, known, &judgement);
         let object = match &run_error {
-            Some(error) => object.text("last_run_error", Some(error)),
+            Some(error) => object.with("last_run_error", error.as_str()),
             None if wanted.allow_stale => object,
             None => with_job(object, &judgement),
         };
@@ -281,7 +281,7 @@ fn json(lock: &LockArgs, inspection: Option<&Inspection>, judgement: &Judgement)
     let object = Object::new().key(lock.key.as_encoded_bytes()).prefix(&lock.prefix);
     let object = match inspection {
         Some(inspection) => of_lock(object, inspection),
-        None => object.text("held", None),
+        None => object.with("held", None::<bool>),
     };
     with_holding(object, judgement)
 }

@@ -57,7 +57,7 @@ impl Lock {
     ///
     /// Those of the async method.
     #[cfg(feature = "cron")]
-    pub fn schedule(&self) -> Result<Option<crate::lock::Schedule>, InspectError> {
+    pub fn schedule(&self) -> Result<Option<crate::job::Schedule>, InspectError> {
         block_on(self.0.schedule())
     }
 

@@ -4,8 +4,6 @@
 //! a driver's syntax for parameters does not matter. `go/internal/wire/sql.go` has the same
 //! statements.
 
-use std::fmt::Write as _;
-
 use sha2::{Digest as _, Sha256};
 
 use super::leases::digest;
@@ -52,11 +50,7 @@ pub(super) struct FenceRow {
 
 impl FenceRow {
     pub(super) fn of(lease: &Lease) -> Self {
-        let mut name = String::new();
-        for byte in Sha256::digest(lease.key().as_bytes()) {
-            // Writing to a string cannot fail.
-            _ = write!(name, "{byte:02x}");
-        }
+        let name = hex::encode(Sha256::digest(lease.key().as_bytes()));
         let fence = lease.fencing_token().get();
         Self { lease: lease.clone(), name, fence, holder: digest(lease), seen_turn: -1 }
     }
