@@ -76,7 +76,7 @@ impl Clock {
     /// The environment that gives a program this clock.
     #[must_use]
     pub fn variables(&self) -> [(&'static str, OsString); 2] {
-        [("LD_PRELOAD", shim::library().into()), ("TENURE_CLOCK_FILE", self.path.clone().into())]
+        [("LD_PRELOAD", shim::clock().into()), ("TENURE_CLOCK_FILE", self.path.clone().into())]
     }
 
     fn step_us(&self, by: i64) {

@@ -1,5 +1,6 @@
-//! Compiles the clock shim, once per version of its source.
+//! Compiles the libraries that tests preload into programs, once per version of their source.
 
+use std::ffi::OsString;
 use std::fs;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::PathBuf;
@@ -9,15 +10,24 @@ use std::sync::OnceLock;
 use crate::TempDir;
 use crate::kind::servers_dir;
 
-/// The path of the compiled shim.
-pub(crate) fn library() -> PathBuf {
+/// The path of the library that gives a program another wall clock.
+pub(crate) fn clock() -> PathBuf {
     static LIBRARY: OnceLock<PathBuf> = OnceLock::new();
-    LIBRARY.get_or_init(compile).clone()
+    LIBRARY.get_or_init(|| compile(include_str!("../shim/clock.c"))).clone()
 }
 
-fn compile() -> PathBuf {
+/// The environment in which a program on Linux is killed before it changes a file for the `nth`
+/// time, counted from 1.
+#[must_use]
+pub fn killed_before_write(nth: usize) -> [(&'static str, OsString); 2] {
+    static LIBRARY: OnceLock<PathBuf> = OnceLock::new();
+    let library = LIBRARY.get_or_init(|| compile(include_str!("../shim/kill_at_write.c")));
+    [("LD_PRELOAD", library.into()), ("KILL_AT_WRITE", nth.to_string().into())]
+}
+
+fn compile(text: &str) -> PathBuf {
     let mut hasher = DefaultHasher::new();
-    (SOURCE, FLAGS).hash(&mut hasher);
+    (text, FLAGS).hash(&mut hasher);
     let name = format!("shim-{}-{:016x}.so", std::env::consts::ARCH, hasher.finish());
     let library = servers_dir().join(&name);
     if library.is_file() {
@@ -25,13 +35,13 @@ fn compile() -> PathBuf {
     }
 
     let dir = TempDir::new();
-    let source = dir.path().join("clock.c");
-    fs::write(&source, SOURCE).expect("write the source of the shim");
+    let source = dir.path().join("shim.c");
+    fs::write(&source, text).expect("write the source of the shim");
     let built = dir.path().join(&name);
     let cc = Command::new("cc").args(FLAGS).arg("-o").arg(&built).arg(&source).output();
-    let cc = cc.unwrap_or_else(|e| panic!("the clock shim needs a C compiler named cc: {e}"));
+    let cc = cc.unwrap_or_else(|e| panic!("a shim needs a C compiler named cc: {e}"));
     let complaint = String::from_utf8_lossy(&cc.stderr);
-    assert!(cc.status.success(), "cannot compile the clock shim: {complaint}");
+    assert!(cc.status.success(), "cannot compile a shim: {complaint}");
 
     // Other test processes may compile it at the same time, or may have loaded it. So the complete
     // file replaces the old one with a rename in the same directory.
@@ -42,5 +52,4 @@ fn compile() -> PathBuf {
     library
 }
 
-const SOURCE: &str = include_str!("../shim/clock.c");
 const FLAGS: [&str; 4] = ["-shared", "-fPIC", "-O1", "-Wall"];

@@ -4,9 +4,8 @@ use std::collections::BTreeMap;
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
-use tenure_testkit::{Deployment, PATIENCE, Ran, Setup, TempDir, eventually};
+use tenure_testkit::{Deployment, PATIENCE, Ran, Setup, eventually, killed_before_write};
 
 use super::data::Written;
 use crate::releases::jobs::{Jobs, KEY, end};
@@ -19,8 +18,6 @@ pub(super) fn survives_a_kill_at_any_point(versions: &Versions) {
     let store_dir = place.store_dir().expect("a store");
     let data = Written::by_the_release(versions, &url);
     let original = files_in(store_dir);
-    let dir = TempDir::new();
-    let killer = compile_killer(dir.path());
     let mut kills = 0;
     loop {
         // In place, since the waiters' sockets belong to this directory.
@@ -33,7 +30,7 @@ pub(super) fn survives_a_kill_at_any_point(versions: &Versions) {
         }
         let mut command = versions.today.command(&url);
         command.args(["acquire", "--ttl", "1m", "another"]);
-        command.env("LD_PRELOAD", &killer).env("KILL_AT_WRITE", (kills + 1).to_string());
+        command.envs(killed_before_write(kills + 1));
         let ran = Ran::of(&mut command);
         data.assert_whole();
         if ran.code.is_some() {
@@ -80,12 +77,4 @@ fn files_in(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
         }
     }
     files
-}
-
-fn compile_killer(dir: &Path) -> PathBuf {
-    let source = dir.join("kill_at_write.c");
-    let library = dir.join("kill_at_write.so");
-    fs::write(&source, include_str!("kill_at_write.c")).expect("write a file");
-    Ran::of(Command::new("cc").args(["-shared", "-fPIC", "-o"]).arg(&library).arg(source)).code(0);
-    library
 }
