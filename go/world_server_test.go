@@ -40,7 +40,8 @@ func (w *world) useVirtualClockAt(server redis.UniversalClient) {
 	clock := &serverClock{copies: map[string]string{}}
 	for _, s := range []*wire.Script{wire.AcquireScript, wire.AcquireBatchScript, wire.RenewScript, wire.ReleaseScript,
 		wire.ReleaseBatchScript, wire.ShareAcquireScript, wire.ShareRenewScript, wire.ShareReleaseScript,
-		wire.CheckedAcquire, wire.CheckedConfirm, wire.CheckedRenew, wire.ReadRecordScript} {
+		wire.CheckedAcquire, wire.CheckedConfirm, wire.CheckedRenew, wire.ReadRecordScript, wire.InspectScript,
+		wire.ShareResumeScript} {
 		text := strings.ReplaceAll(s.Text, "redis.call('TIME')", "(virtual_time)")
 		w.check(!strings.Contains(text, "'TIME')"), "a script reads the clock in another way")
 		hash, err := server.ScriptLoad(w.Context(), prelude+text).Result()

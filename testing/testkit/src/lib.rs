@@ -12,6 +12,8 @@
 //! - [`Cluster`], [`SentinelGroup`]: several such servers, with failovers and migrations.
 //! - [`SqlServer`]: a private PostgreSQL, MariaDB or MySQL server, and [`PgBouncer`] before one.
 //! - [`Clock`]: the wall clock of such a server, controlled by the test.
+//! - [`Fixture`]: what a release has stored.
+//! - [`killed_before_write`]: kills a program in the middle of a transaction.
 //! - [`Proxy`]: a network between client and server that delays, drops and cuts.
 //! - [`RefusingProxy`]: a proxy that refuses commands, as under a service's [`Restriction`].
 //! - [`Service`]: the emulation of a hosted service, or of another server.
@@ -54,6 +56,8 @@ mod deployment;
 mod disk;
 #[cfg(unix)]
 mod fake;
+#[cfg(unix)]
+mod fixture;
 #[cfg(unix)]
 mod fuzz;
 #[cfg(unix)]
@@ -126,6 +130,8 @@ pub use deployment::{Deployment, DeploymentBuilder, Setup};
 pub use disk::{in_another_time, on_small_disk, with_mounts};
 #[cfg(unix)]
 pub use fake::{FakeAnswer, FakeServer, Flood};
+#[cfg(unix)]
+pub use fixture::Fixture;
 #[cfg(all(unix, not(feature = "fuzz")))]
 pub use fuzz::SeedsOnly;
 #[cfg(unix)]
@@ -160,6 +166,8 @@ pub use rustix::process::Signal;
 pub use server::{Builder, Frozen, Server};
 #[cfg(unix)]
 pub use service::{Emulation, Service};
+#[cfg(unix)]
+pub use shim::killed_before_write;
 pub use soak::{is_soak, scale, soak_seed};
 #[cfg(unix)]
 pub use sql::{SqlKind, SqlServer};

@@ -9,6 +9,7 @@
 //! - [`list`]: all locks at once.
 //! - [`family`]: shares, several keys, re-entry, prefixes and leaders.
 //! - [`servers`]: one server, several, and the store of this host.
+//! - [`stored`]: the data that releases have stored.
 //!
 //! The main paths are in `tests/main_paths`. Tests that meet real deadlines, or keep all processors
 //! busy, are in `tests/alone`. All three programs use `tenure_testkit::cli`.
@@ -33,6 +34,7 @@ mod run;
 mod script;
 mod servers;
 mod signals;
+mod stored;
 mod usage;
 
 /// The path of the command.

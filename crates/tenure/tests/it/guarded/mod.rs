@@ -5,6 +5,7 @@ mod data;
 #[cfg(feature = "redis-1-tokio")]
 mod in_redis;
 mod in_sql;
+mod stored;
 
 use std::fmt::Debug;
 
