@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -178,6 +179,26 @@ func TestARepeatedCommitIsAppliedOnce(t *testing.T) {
 		s.has(8)
 		w.check(s.count(wire.GuardedScript) == 4, "go-redis has sent %d copies", s.count(wire.GuardedScript))
 	})
+}
+
+func TestACommitLeavesOneReceiptBesideItsFirstLock(t *testing.T) {
+	// The world's key stands for each %s.
+	for first, start := range map[string]string{"%s:a": "{%s:a}:tenure.commit.", "{%s}:a": "{%s}:a:tenure:commit."} {
+		onOneServer(t, func(w *world) {
+			s := w.shop()
+			keys := []string{"{" + w.key + "}:b", fmt.Sprintf(first, w.key)}
+			set, err := w.user().LockAll(keys, Options{TTL: ttl}).TryAcquire(w.Context())
+			w.ok(err)
+			began := w.serverTime()
+			w.ok(s.sell(w.Context(), set))
+
+			receipts := w.admin.Keys(w.Context(), "*"+w.key+"*commit*").Val()
+			form := regexp.MustCompile("^" + regexp.QuoteMeta(fmt.Sprintf(start, w.key)) + "[0-9a-f]{16}$")
+			w.check(len(receipts) == 1 && form.MatchString(receipts[0]), "the receipts are %q", receipts)
+			w.hasTTL(receipts[0], 2*time.Minute, began)
+			w.check(w.admin.Get(w.Context(), receipts[0]).Val() == "", "the receipt is not empty")
+		})
+	}
 }
 
 func TestACommitWithoutAnyReplyIsUnknown(t *testing.T) {
@@ -550,14 +571,19 @@ func TestACommitIsRepeatedDuringAMigrationAndThenNamesIt(t *testing.T) {
 func TestACommitHasAtMostTenThousandCommands(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		s, guard := w.shop(), w.hold(w.user().lock)
-		err := guard.Commit(w.Context(), s.rdb, func(p redis.Pipeliner) {
-			for range 10_001 {
-				p.Decr(w.Context(), s.stock)
-			}
-		})
+		sell := func(count int) error {
+			return guard.Commit(w.Context(), s.rdb, func(p redis.Pipeliner) {
+				for range count {
+					p.Decr(w.Context(), s.stock)
+				}
+			})
+		}
+		err := sell(10_001)
 		w.fails(err, ErrInvalid)
 		w.mentions(err, "the limit is 10000")
 		w.check(s.count(wire.GuardedScript) == 0, "it was sent")
+		w.ok(sell(10_000))
+		s.has(10 - 10_000)
 	})
 }
 

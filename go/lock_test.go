@@ -3,6 +3,9 @@ package tenure
 import (
 	"context"
 	"errors"
+	"fmt"
+	"log/slog"
+	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -29,6 +32,48 @@ func TestAHolderExcludesOthersUntilItReleases(t *testing.T) {
 		w.fails(context.Cause(guard.Context()), ErrLost)
 		w.check(w.hold(rival.lock).FencingToken() > guard.FencingToken(), "the fencing token has not grown")
 	})
+}
+
+// serverTime reads the server's real clock, by which keys expire.
+func (w *world) serverTime() time.Time {
+	w.Helper()
+	now, err := w.admin.Time(w.Context()).Result()
+	w.ok(err)
+	return now
+}
+
+// hasTTL checks the TTL that a key has been given since that time of the server.
+func (w *world) hasTTL(key string, wanted time.Duration, since time.Time) {
+	w.Helper()
+	left := w.admin.PTTL(w.Context(), key).Val()
+	// The server rounds its clock to milliseconds.
+	passed := w.serverTime().Sub(since) + time.Millisecond
+	w.check(left <= wanted && left >= wanted-passed, "%s has %v left after %v, want a TTL of %v", key, left, passed, wanted)
+}
+
+func TestALockWithoutOptionsHasTheDocumentedDefaults(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		lock := w.userWith(w.options, Options{}).lock
+		began := w.serverTime()
+		w.hold(lock)
+		w.hasTTL(w.key, 10*time.Second, began)
+		w.hasTTL(lock.fence, 10*time.Second+10*time.Minute, began)
+		w.check(strings.HasSuffix(w.value(), fmt.Sprint("/", os.Getpid())), "the lock token is %q", w.value())
+	})
+}
+
+func TestALockHasTheLoggerOfItsClient(t *testing.T) {
+	own := slog.New(slog.DiscardHandler)
+	for wanted, options := range map[*slog.Logger][]ClientOption{slog.Default(): nil, own: {WithLogger(own)}} {
+		client, err := Open(oneServer(), options...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer client.Close()
+		if client.Lock("order", Options{}).Logger() != wanted {
+			t.Errorf("with %d options, the lock has another logger", len(options))
+		}
+	}
 }
 
 // On real time and real sockets.
@@ -88,6 +133,17 @@ func TestAReleaseWithACancelledContextFreesTheLock(t *testing.T) {
 		w.ok(guard.Context().Err())
 		w.ok(guard.Release(ctx))
 		w.isFree()
+	})
+}
+
+// callersValue is the key of a value in a context.
+type callersValue struct{}
+
+func TestAGuardsContextHasTheValuesOfItsAcquisition(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		guard, err := w.user().lock.Acquire(context.WithValue(w.Context(), callersValue{}, "ann"))
+		w.ok(err)
+		w.check(guard.Context().Value(callersValue{}) == "ann", "the value is missing")
 	})
 }
 

@@ -169,6 +169,77 @@ func TestAJobWritesTheRecordsOfTheOtherClients(t *testing.T) {
 	})
 }
 
+func TestARunningJobHasARecordOfItsStart(t *testing.T) {
+	forJobsOnOneServer(t, func(w *jobWorld) {
+		var record, wanted string
+		w.calls(w.host(), Period{Name: "v7"}, func(ctx context.Context, run *JobRun) error {
+			record = w.admin.Get(ctx, "{"+w.key+"}:tenure.run.period.v7").Val()
+			wanted = fmt.Sprint(run.FencingToken(), " 0 1 started - - web%201")
+			return nil
+		}, JobRan)
+		w.check(record == wanted, "the record was %q, want %q", record, wanted)
+	})
+}
+
+func TestTheOutcomesKeepTheirNumbersAndNames(t *testing.T) {
+	outcomes := []JobOutcome{0, JobRan, JobDone, JobRunning, JobFailed}
+	if got := fmt.Sprintf("%d %v", outcomes, outcomes); got != "[0 1 2 3 4] [none ran done running failed]" {
+		t.Fatalf("the outcomes are %s", got)
+	}
+}
+
+// runOf expects the job to be due at a new key, and returns its run.
+func (w *jobWorld) runOf(ctx context.Context, period Period) (ended *JobRun) {
+	w.Helper()
+	u := w.host()
+	u.lock = u.Lock(w.key+":"+randomHex(8), u.lock.options)
+	w.ends(w.begin(ctx, u, period, 0, func(_ context.Context, run *JobRun) error {
+		ended = run
+		return nil
+	}), JobRan)
+	return ended
+}
+
+func TestARunKnowsItsScheduledTimeInItsZone(t *testing.T) {
+	forJobsOnOneServer(t, func(w *jobWorld) {
+		for _, c := range []struct {
+			period Period
+			wanted string
+		}{
+			{Period{Cron: "0 0 1 7 *", Zone: "+08:00"}, "1999-07-01T00:00:00+08:00"},
+			{Period{Cron: "30 7 * * thu; 30 7 * * fri", Zone: "Asia/Shanghai"}, "1999-12-31T07:30:00+08:00"},
+			{Period{Every: time.Hour}, "2000-01-01T00:00:00Z"},
+			{Period{Name: "v7"}, "0001-01-01T00:00:00Z"},
+		} {
+			scheduled := w.runOf(w.Context(), c.period).Scheduled.Format(time.RFC3339)
+			w.check(scheduled == c.wanted, "the run of %+v is for %s, want %s", c.period, scheduled, c.wanted)
+		}
+	})
+}
+
+func TestACallWithinTheToleranceBelongsToTheComingTime(t *testing.T) {
+	forJobsOnOneServer(t, func(w *jobWorld) {
+		coming := time.Now().Add(5 * time.Minute)
+		expect := func(tolerance time.Duration, wanted time.Time) {
+			w.Helper()
+			run := w.runOf(w.Context(), Period{Cron: "5 0 * * *", Zone: "UTC", Tolerance: tolerance})
+			w.check(run.Scheduled.Equal(wanted), "at %v, the run is for %v, want %v", time.Now(), run.Scheduled, wanted)
+		}
+		time.Sleep(time.Until(coming) - 61*time.Second)
+		expect(0, coming.Add(-24*time.Hour))
+		expect(2*time.Minute, coming)
+		time.Sleep(2 * time.Second)
+		expect(0, coming)
+	})
+}
+
+func TestARunsContextHasTheValuesOfItsCall(t *testing.T) {
+	forJobsOnOneServer(t, func(w *jobWorld) {
+		run := w.runOf(context.WithValue(w.Context(), callersValue{}, "ann"), nightly)
+		w.check(run.Context().Value(callersValue{}) == "ann", "the value is missing")
+	})
+}
+
 func TestADonePeriodCostsOneRoundTrip(t *testing.T) {
 	forJobs(t, func(w *jobWorld) {
 		u := w.host()
@@ -358,6 +429,16 @@ func TestABadJobIsRefusedBeforeAnyRequest(t *testing.T) {
 			w.calls(u, nightly, w.forbidden, 0, ErrInvalid)
 		}
 		w.check(len(u.commands()) == 0, "the client has sent %q", u.commands())
+	})
+}
+
+func TestTheLimitsOfAPeriodAreAccepted(t *testing.T) {
+	const longest = 366 * 24 * time.Hour
+	forJobsOnOneServer(t, func(w *jobWorld) {
+		u := w.host()
+		for _, period := range []Period{{Every: time.Second}, {Every: longest}, {Name: strings.Repeat("v", 64), Keep: longest}} {
+			w.calls(u, period, succeeding, JobRan)
+		}
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"slices"
 	"strings"
@@ -80,6 +81,66 @@ func TestAStaleHoldersTransactionIsRefused(t *testing.T) {
 		fails(d.T, context.Cause(stale.Context()), "later holder", tenure.ErrLost)
 		d.has(7)
 	})
+}
+
+// The clients in Rust and Go fence each other only if they write the same row. So test_guarded_sql.py and the tests of
+// testing/drivers/seller have the same literals.
+func TestTheRowHasDigestsOfTheKeyAndTheLockToken(t *testing.T) {
+	const (
+		key  = "shop:订单"
+		name = "2284537000545db9f71d15b590e76e2b3da9670225b4756613e764dea614f10e"
+	)
+	grants := []struct {
+		token        string
+		fencingToken int64
+		holder       string
+	}{
+		{"0123456789abcdef0123456789abcdef@web%201", 1700000000000001, "79ce304f6e235c2aed195b7cf257a83c11d813ae"},
+		{"fedcba9876543210fedcba9876543210@web%202", 1700000000000002, "ae57964613ecc7c04bfc10f785e4dc910a1d5c4b"},
+	}
+	check := func(d *database) {
+		rdb := redis.NewClient(&redis.Options{Addr: setting(d.T, "TENURE_TEST_ADDR")})
+		defer rdb.Close()
+		var turn int64
+		for _, grant := range grants {
+			d.ok(rdb.Set(d.Context(), key, grant.token, options.TTL).Err())
+			d.ok(rdb.Set(d.Context(), "{"+key+"}:tenure.fence", grant.fencingToken, options.TTL).Err())
+			guard, err := d.client.Lock(key, options).Resume(d.Context(), grant.token)
+			d.ok(err)
+			for range 2 {
+				d.sell(guard)
+				if d.dialect == tenure.MySQL {
+					turn++
+				}
+				d.hasOnlyRow(name, grant.fencingToken, grant.holder, turn)
+			}
+			d.ok(guard.Release(d.Context()))
+		}
+	}
+	everyLibrary(t, check)
+	for _, dialect := range []tenure.Dialect{tenure.PostgreSQL, tenure.MySQL, tenure.SQLite} {
+		d := newDatabase(t, dialect)
+		d.begin = func() transaction { return d.throughQuery(nil) }
+		check(d)
+	}
+}
+
+// hasOnlyRow lets the database compare the columns, since the tests' driver for SQLite reads only integers.
+func (d *database) hasOnlyRow(name string, fence int64, holder string, turn int64) {
+	d.Helper()
+	for _, condition := range []string{
+		"TRUE",
+		fmt.Sprintf("name = '%s'", name),
+		fmt.Sprint("fence = ", fence),
+		fmt.Sprintf("holder = '%s'", holder),
+		fmt.Sprint("turn = ", turn),
+	} {
+		var count int
+		d.ok(d.db.QueryRow("SELECT COUNT(*) FROM tenure_fences WHERE " + condition).Scan(&count))
+		if count != 1 {
+			d.Fatalf("tenure_fences has %d rows where %s, want 1", count, condition)
+		}
+	}
 }
 
 func TestAQuorumFencesTransactions(t *testing.T) {
@@ -211,6 +272,19 @@ func TestAResumedLeaseFences(t *testing.T) {
 	})
 }
 
+func TestAJobFences(t *testing.T) {
+	d := newDatabase(t, tenure.PostgreSQL)
+	var ended *tenure.JobRun
+	_, err := d.lock.Once(t.Context(), tenure.Period{Name: "v7"}, 0, func(_ context.Context, run *tenure.JobRun) error {
+		ended = run
+		d.sell(run)
+		return nil
+	})
+	d.ok(err)
+	d.rejects(ended, d.begin(), "released", tenure.ErrLost, tenure.ErrRefused)
+	d.has(9)
+}
+
 func TestWhatCannotBeFencedIsInvalid(t *testing.T) {
 	everyLibrary(t, func(d *database) {
 		reader := hold(d.T, d.lock.Reader())
@@ -285,7 +359,7 @@ func (d *database) throughQuery(options *sql.TxOptions) transaction {
 	return tx
 }
 
-// The suite of real stacks has the ORMs, and the mistakes in a function.
+// The suite of real stacks has the ORMs, and further mistakes in a function.
 func TestAQueryFencesEachLockOfASet(t *testing.T) {
 	for _, dialect := range []tenure.Dialect{tenure.PostgreSQL, tenure.MySQL, tenure.SQLite} {
 		d := newDatabase(t, dialect)
@@ -308,6 +382,45 @@ func TestAQueryFencesEachLockOfASet(t *testing.T) {
 		d.exec("DROP TABLE tenure_fences")
 		fails(t, d.deduct(guard, d.begin()), tenure.FenceTable, tenure.ErrInvalid)
 	}
+}
+
+func TestAQueryTellsARowFromTheFutureFromALaterHolder(t *testing.T) {
+	for _, dialect := range []tenure.Dialect{tenure.PostgreSQL, tenure.MySQL, tenure.SQLite} {
+		d := newDatabase(t, dialect)
+		guard := hold(t, d.lock)
+		d.sell(guard)
+		fenceBehind := func(lead time.Duration) error {
+			d.exec(fmt.Sprint("UPDATE tenure_fences SET fence = ", guard.FencingToken()+lead.Microseconds()))
+			tx := d.throughQuery(nil)
+			defer tx.rollBack()
+			return d.deduct(guard, tx)
+		}
+		fails(t, fenceBehind(8*time.Hour), "minutes ahead", tenure.ErrInvalid)
+		d.ok(guard.Err())
+		fails(t, fenceBehind(time.Microsecond), "later holder", tenure.ErrLost, tenure.ErrRefused)
+		fails(t, guard.Err(), "later holder", tenure.ErrLost)
+	}
+}
+
+func TestAQueryMustUseTheTransactionAndReturnItsRows(t *testing.T) {
+	for _, dialect := range []tenure.Dialect{tenure.PostgreSQL, tenure.MySQL} {
+		d := newDatabase(t, dialect)
+		guard := hold(t, d.lock)
+		onPool := func(s string) (tenure.Rows, error) { return d.db.Query(s) }
+		fails(t, guard.Fence(t.Context(), onPool, dialect), "autocommit", tenure.ErrInvalid)
+		tx := d.begin()
+		withoutRows := func(s string) (tenure.Rows, error) { return nil, tx.exec(s) }
+		fails(t, guard.Fence(t.Context(), withoutRows, dialect), "return its rows", tenure.ErrInvalid)
+		d.ok(guard.Err())
+	}
+}
+
+func TestAnyOtherErrorOfAQueryIsWrapped(t *testing.T) {
+	d := newDatabase(t, tenure.PostgreSQL)
+	failing := func(string) (tenure.Rows, error) { return nil, io.ErrUnexpectedEOF }
+	err := hold(t, d.lock).Fence(t.Context(), failing, d.dialect)
+	fails(t, err, "unexpected EOF", tenure.ErrUnavailable)
+	expect(t, err, io.ErrUnexpectedEOF)
 }
 
 func TestAQueryFencesThroughAViewButNotInAutocommit(t *testing.T) {
