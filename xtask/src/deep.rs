@@ -6,8 +6,8 @@ use crate::command::{CommandFailure, cargo, run};
 use crate::invocation::Invocation;
 use crate::system;
 
-/// The programs outside the workspace, whose dependencies take minutes to compile: the frozen
-/// program with sqlx, and the examples.
+/// The programs outside the workspace, whose dependencies take minutes to compile: the seller,
+/// whose tests fence through sqlx, and the examples.
 const PACKAGES: [&str; 3] = ["testing/drivers/seller", "examples/postgres", "examples/service"];
 
 /// Compiles the tests of [`PACKAGES`]. A build yields the processors to other suites, which these

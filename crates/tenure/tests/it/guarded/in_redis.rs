@@ -1,5 +1,7 @@
 //! Reads and commits over the connections of redis-rs.
 
+use std::time::{Duration, Instant};
+
 use redis::{Commands as _, Connection, ConnectionLike, RedisResult, Value, cmd, pipe};
 use tenure::{
     Lease, LockOptions, Renewal,
@@ -300,6 +302,30 @@ fn a_missing_permission_is_found_before_the_first_write() {
     assert_fails(commit_as(&["~*", "+@all", "-@scripting"]), ErrorKind::Invalid, "needs EVAL");
     assert_eq!(get(&server, "stock").text(), None);
     commit_as(&["~*", "+eval", "+get", "+set", "+rpush"]).unwrap();
+}
+
+#[test]
+fn a_commit_leaves_one_receipt_beside_its_first_lock() {
+    const RECEIPT_TTL: Duration = Duration::from_secs(120);
+    let server = private().start();
+    let mut data = open(&server.url());
+    for (first, start) in [("a", "{a}:tenure.commit."), ("{a}:7", "{a}:7:tenure:commit.")] {
+        let set = connect(&server.url()).lock_all(["{b}", first]).with_options(unwatched());
+        let guard = set.acquire().unwrap();
+        let began = Instant::now();
+        guard.commit(&mut data, pipe().del("stock")).unwrap();
+
+        let receipts: Vec<String> = data.keys("*commit*").unwrap();
+        let [receipt] = receipts.as_slice() else { panic!("{receipts:?}") };
+        let id = receipt.strip_prefix(start).expect(receipt);
+        assert_eq!(format!("{:016x}", u64::from_str_radix(id, 16).unwrap()), id);
+        let left = Duration::from_millis(data.pttl(receipt).unwrap());
+        // The server rounds its clock to milliseconds.
+        let passed = began.elapsed() + Duration::from_millis(1);
+        assert!(left <= RECEIPT_TTL && left + passed >= RECEIPT_TTL, "{left:?} after {passed:?}");
+        assert_eq!(server.cmd(&["GETDEL", receipt]).text(), Some(""));
+        guard.release().unwrap();
+    }
 }
 
 #[test]
