@@ -179,6 +179,30 @@ async def test_a_block_without_cancellation_spares_the_consumer(aio, server, key
             await asyncio.sleep(0)
 
 
+@pytest.mark.parametrize(
+    "acquire",
+    [
+        lambda client, key: client.lock(key).acquire(),
+        lambda client, key: client.lock_all([key]).acquire(),
+        lambda client, key: client.lock(key).once(tenure.Period.named("job")),
+    ],
+    ids=["guard", "set", "run"],
+)
+async def test_without_cancellation_the_block_of_a_guard_outlasts_its_loss(
+    aio, server, key, acquire
+):
+    steps = []
+    guard = await acquire(aio, key)
+    with pytest.raises(tenure.Lost):
+        async with guard.without_cancellation():
+            server.delete(key)
+            await guard.lost()
+            # A cancellation would arrive during this request.
+            await aio.ping()
+            steps.append("saved")
+    assert steps == ["saved"]
+
+
 def test_an_acquisition_that_nobody_awaits_warns(aio, key):
     with pytest.warns(RuntimeWarning, match="acquire' was never awaited"):
         aio.lock(key).acquire()

@@ -53,6 +53,17 @@ def test_current_guard_is_that_of_the_innermost_function(blocking, key):
         tenure.current_guard()
 
 
+async def test_current_guard_of_the_other_api_names_the_right_one(blocking, aio, key):
+    @aio.locked(key)
+    async def work():
+        tenure.current_guard()
+
+    with pytest.raises(RuntimeError, match=r"call tenure\.asyncio\.current_guard"):
+        await work()
+    with pytest.raises(RuntimeError, match=r"call tenure\.current_guard"):
+        blocking.locked(key)(tenure.asyncio.current_guard)()
+
+
 async def test_a_busy_lock_keeps_the_function_from_running(blocking, aio, rival, key):
     @aio.locked(key, wait=0)
     async def work():

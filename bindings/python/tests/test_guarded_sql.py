@@ -24,7 +24,7 @@ from sqlalchemy import orm
 from sqlalchemy.ext import asyncio as async_orm
 
 import tenure
-from support import OPTIONS
+from support import OPTIONS, TTL
 from support.databases import KINDS, Database, run
 from support.waits import eventually, in_thread, until
 
@@ -164,6 +164,35 @@ def test_each_exclusive_guard(blocking, database, key):
     assert database.stock() == 5
 
 
+@each_kind
+def test_the_row_has_digests_of_the_key_and_the_lock_token(url, server, kind, tmp_path):
+    """The clients in Rust and Go fence each other only if they write the same row.
+
+    So testing/go/fence_test.go and the tests of testing/drivers/seller have the same literals.
+    """
+    name = "2284537000545db9f71d15b590e76e2b3da9670225b4756613e764dea614f10e"
+    holders = {
+        "0123456789abcdef0123456789abcdef@web%201": "79ce304f6e235c2aed195b7cf257a83c11d813ae",
+        "fedcba9876543210fedcba9876543210@web%202": "ae57964613ecc7c04bfc10f785e4dc910a1d5c4b",
+    }
+    database = Database(kind, tmp_path)
+    database.reset()
+    turn = 0
+    with tenure.Client(url, prefix="shop:", **OPTIONS) as client, database.connect() as db:
+        for fence, (token, holder) in enumerate(holders.items(), 1700000000000001):
+            server.set("shop:订单", token, ex=TTL)
+            server.set("{shop:订单}:tenure.fence", fence, ex=TTL)
+            with client.lock("订单").resume(token) as guard:
+                for _ in range(2):
+                    guard.fence(db)
+                    with contextlib.closing(db.cursor()) as cursor:
+                        cursor.execute("SELECT name, fence, holder, turn FROM tenure_fences")
+                        rows = list(cursor.fetchall())
+                    db.commit()
+                    turn += kind == "mysql"
+                    assert rows == [(name, fence, holder, turn)]
+
+
 @each_server
 def test_a_release_before_the_commit_is_harmless(blocking, database, key):
     def sell():
@@ -241,6 +270,19 @@ def test_privileges_on_columns_suffice(blocking, database, key):
             deduct(guard, db)
             db.commit()
     assert database.stock() == 8
+
+
+def test_a_savepoint_is_fenced_with_only_the_documented_permissions(blocking, key):
+    database = Database("postgres", None)
+    database.reset()
+    database.run(f"CREATE USER {database.name}")
+    database.run(f"GRANT SELECT, INSERT, UPDATE ON tenure_fences TO {database.name}")
+    database.run("REVOKE EXECUTE ON FUNCTION set_config(text, text, boolean) FROM PUBLIC")
+    with database.connect(autocommit=True, user=database.name) as db:
+        # The inner transaction is a savepoint.
+        with blocking.lock(key).acquire() as guard, db.transaction(), db.transaction():
+            guard.fence(db)
+    assert database.run("SELECT fence FROM tenure_fences") == guard.fencing_token
 
 
 @pytest.fixture(scope="module")
@@ -352,6 +394,14 @@ async def test_a_function_needs_its_dialect_and_the_right_guard(aio, blocking, d
             with database.connect() as plain:
                 guard.fence(plain.execute, dialect="sqlite")
                 assert run(plain, "SELECT max(fence) FROM tenure_fences") == guard.fencing_token
+
+
+def test_any_other_error_of_a_function_is_raised_as_it_is(blocking, key):
+    def fail(statement):
+        raise ConnectionResetError
+
+    with blocking.lock(key).acquire() as guard, pytest.raises(ConnectionResetError):
+        guard.fence(fail, dialect="postgresql")
 
 
 @pytest.mark.filterwarnings("ignore:coroutine .* was never awaited")
@@ -477,6 +527,23 @@ def test_a_write_beside_the_fence_is_known_by_its_first_word(
 
 
 @pytest.mark.parametrize(("kind", "scheme"), [("postgres", "postgresql+psycopg")])
+def test_a_session_reads_a_column_named_update_beside_its_fence(
+    blocking, database, key, scheme, default
+):
+    class Permission(orm.declarative_base()):
+        __tablename__ = "permissions"
+        id: orm.Mapped[int] = orm.mapped_column(primary_key=True)
+        # SQLAlchemy does not quote this name for PostgreSQL.
+        update: orm.Mapped[bool]
+
+    database.run('CREATE TABLE permissions AS SELECT 1 AS id, true AS "update"')
+    session = orm.Session(default, binds={Permission: engine_of(database, scheme)})
+    with session, blocking.lock(key).acquire() as guard:
+        guard.fence(session)
+        assert session.get(Permission, 1).update
+
+
+@pytest.mark.parametrize(("kind", "scheme"), [("postgres", "postgresql+psycopg")])
 def test_a_session_that_reads_and_writes_on_different_engines(blocking, database, key, scheme):
     reader, writer = engine_of(database, scheme), engine_of(database, scheme)
 
@@ -538,6 +605,41 @@ async def test_an_async_session_reads_its_objects_again(aio, database, key):
         assert deleted is not None
         assert await session.get(Stock, 2) is None
     await engine.dispose()
+
+
+@pytest.mark.parametrize("kind", ["sqlite"])
+async def test_the_statements_of_an_async_fence_do_not_grow_with_the_session(aio, database, key):
+    base = orm.declarative_base()
+
+    class Line(base):
+        __tablename__ = "lines"
+        id: orm.Mapped[int] = orm.mapped_column(primary_key=True)
+        order_id: orm.Mapped[int] = orm.mapped_column(sqlalchemy.ForeignKey("orders.id"))
+
+    class Order(base):
+        __tablename__ = "orders"
+        id: orm.Mapped[int] = orm.mapped_column(primary_key=True)
+        lines = orm.relationship(Line)
+
+    base.metadata.create_all(engine_of(database, "sqlite"))
+    engine = async_orm.create_async_engine(database.url("sqlite+aiosqlite"))
+    statements = []
+    sqlalchemy.event.listen(
+        engine.sync_engine, "before_cursor_execute", lambda *it: statements.append(it)
+    )
+    counts = []
+    for size in [1, 100]:
+        async with async_orm.AsyncSession(engine, expire_on_commit=False) as session:
+            orders = [Order(lines=[Line(), Line()]) for _ in range(size)]
+            session.add_all(orders)
+            await session.commit()
+            statements.clear()
+            async with aio.lock(key).acquire() as guard:
+                await guard.fence(session)
+            assert [len(order.lines) for order in orders] == [2] * size
+            counts.append(len(statements))
+    await engine.dispose()
+    assert counts[0] == counts[1] < 20
 
 
 @each_engine

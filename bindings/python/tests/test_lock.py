@@ -108,6 +108,7 @@ def test_inspect_shows_the_holder_and_the_waiters(client, rival, server, key):
     assert found.last_fencing_token == guard.fencing_token
     assert 0 <= found.held_for < TTL / 2 < found.ttl_left <= TTL
     assert [one.holder for one in found.waiters] == ["us"]
+    assert 0 <= found.waiters[0].waiting_for < TTL / 2
 
 
 def test_steal_takes_the_lock_from_its_holder(client, rival, server, key):

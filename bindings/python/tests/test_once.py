@@ -5,6 +5,7 @@ from datetime import date, timedelta, timezone
 import pytest
 
 import tenure
+from support import PATIENCE
 from support.waits import in_thread
 from tenure import Period
 
@@ -22,6 +23,15 @@ def test_a_job_that_has_succeeded_is_skipped(client, key):
     assert (skipped.reason, skipped.holder, skipped.run.state) == ("done", "us", "succeeded")
     assert skipped.run.fencing_token == run.fencing_token
     lock.once(Period.named("v2")).succeed()
+
+
+def test_the_last_run_has_its_times_in_seconds(client, server, key):
+    # A fencing token is the time of its grant, in microseconds.
+    an_hour_ago = (server.time()[0] - 3600) * 10**6
+    server.set(f"{{{key}}}:tenure.run.last", f"{an_hour_ago} 0 1 succeeded 1500 - other")
+    last = client.lock(key).last_run()
+    assert (last.holder, last.took, last.code) == ("other", 1.5, None)
+    assert 3600 <= last.began_ago < 3600 + 2 * PATIENCE
 
 
 def test_an_error_of_the_block_is_a_failure_that_retries_can_repeat(client, key):

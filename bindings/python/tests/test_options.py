@@ -2,14 +2,32 @@
 
 import math
 import os
+import time
 from datetime import timedelta
 
 import pytest
 
 import tenure
-from support import OPTIONS, TTL
+from support import OPTIONS, PATIENCE, TTL
 from support.server import Server
 from support.waits import in_thread, until
+
+
+def test_the_defaults_are_those_of_the_manual(url, server, key):
+    def assert_has_ttl(name, ttl_ms):
+        left_ms = server.pttl(name)
+        # The server rounds its clock to milliseconds.
+        passed_ms = 1000 * (time.monotonic() - began) + 1
+        assert ttl_ms - passed_ms <= left_ms <= ttl_ms
+
+    with tenure.Client(url, node_limit=PATIENCE) as client:
+        began = time.monotonic()
+        with client.lock(key).acquire():
+            assert_has_ttl(key, 10_000)
+            assert_has_ttl(f"{{{key}}}:tenure.fence", 10_000 + 600_000)
+            assert server.holder(key).endswith(f"/{os.getpid()}")
+        client.lock(key).once(tenure.Period.named("v1")).succeed()
+        assert_has_ttl(f"{{{key}}}:tenure.run.period.v1", 86_400_000)
 
 
 @pytest.mark.parametrize("ttl", [7200, 7200.0, timedelta(hours=2)])
@@ -32,6 +50,11 @@ def test_none_restores_the_default(client, server, key):
 def test_max_hold_ends_the_lease(client, key):
     guard = client.lock(key, max_hold=0.05).acquire()
     assert guard.lost().reason == "max_hold"
+
+
+def test_max_hold_limits_the_validity(client, key):
+    with client.lock(key, max_hold=TTL / 4).acquire() as guard:
+        assert 0 < guard.valid_for() <= TTL / 4
 
 
 def test_min_hold_keeps_the_key_after_the_release(client, rival, key):

@@ -7,6 +7,7 @@ import threading
 from urllib.parse import urlsplit
 
 import pytest
+import redis
 
 import tenure
 import tenure.asyncio
@@ -23,6 +24,20 @@ def test_a_login_needs_no_encoding(user, connect, url, server):
             assert is_connected(server, user)
 
 
+def test_sentinels_get_their_own_login(connect, key):
+    address = os.environ["TENURE_TEST_SENTINEL_URL"]
+    places = urlsplit(address).netloc.split(",")
+    sentinels = [redis.Redis.from_url(f"redis://{place}") for place in places]
+    for sentinel in sentinels:
+        sentinel.execute_command("ACL", "SETUSER", key, "on", f">{SECRET}", "&*", "+@all")
+    with connect(address, sentinel_username=key, sentinel_password=SECRET) as client:
+        with client.lock(key).acquire():
+            until(lambda: is_connected(sentinels[0], key))
+    for sentinel in sentinels:
+        sentinel.acl_deluser(key)
+        sentinel.close()
+
+
 def test_bad_logins_are_refused_by_name(connect, url):
     async def provider():
         return (SECRET,)
@@ -31,6 +46,7 @@ def test_bad_logins_are_refused_by_name(connect, url):
     for address, settings, name in [
         (url, {"password": SECRET.encode()}, "password"),
         (url, {"username": "app"}, "password"),
+        (url, {"sentinel_username": "app"}, "needs sentinel_password"),
         (url, {"password": SECRET, "password_file": "a"}, "password_file"),
         (url, {"credentials": ("app", SECRET)}, "credentials"),
         (url, {"credentials": provider}, "credentials"),
@@ -112,6 +128,14 @@ def test_a_failing_provider_shows_no_secret(connect, url, key, provider, caplog)
                 call()
             assert "hunter2" not in repr(raised.value)
     assert "hunter2" not in caplog.text
+
+
+def test_ping_names_the_server_without_its_login(connect):
+    address = os.environ["TENURE_TEST_PASSWORD_URL"]
+    login, _, place = urlsplit(address).netloc.partition("@")
+    [found] = connect(address).ping()
+    assert place in found.address
+    assert login not in found.address
 
 
 def test_ping_tells_a_wrong_password_from_an_outage(user, connect, url):

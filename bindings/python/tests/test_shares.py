@@ -3,6 +3,7 @@
 import pytest
 
 import tenure
+from support import TTL
 from support.waits import in_thread
 
 
@@ -16,6 +17,7 @@ def test_a_semaphore_admits_holders_up_to_its_limit(client, server, key):
     assert (found.holder, found.permits_in_use) == ("shared", 3)
     holders = sorted((holder.holder, holder.permits) for holder in found.permit_holders)
     assert holders == [("us", 1), ("us", 2)]
+    assert all(TTL / 2 < holder.ttl_left <= TTL for holder in found.permit_holders)
     assert semaphore.available() == 3
     assert server.is_clean(key)
 

@@ -133,6 +133,12 @@ def test_a_converted_argument_may_be_one_that_has_kept_its_place(locked):
     assert locked("user:{user}")(load(lambda user, actor: held()))(7, ann) == "user:7"
 
 
+@pytest.mark.parametrize("loaded", [object(), None])
+def test_a_converted_argument_may_also_be_given_by_keyword(locked, loaded):
+    load = changing(lambda _: ((loaded,), {}))
+    assert locked("user:{user}")(load(lambda user, actor: held()))(7, actor=loaded) == "user:7"
+
+
 def test_an_argument_that_is_both_moved_and_converted_is_refused(locked):
     load = changing(lambda order_id, quantity: (("connection", {"id": order_id}, quantity), {}))
     with pytest.raises(TypeError, match=r"^locked: "):
