@@ -6,7 +6,7 @@ import { after, before, beforeEach, describe, test } from "node:test";
 
 import mysql from "mysql2";
 import pg from "pg";
-import { fenceTable } from "tenure";
+import { Election, fenceTable, Job } from "tenure";
 
 import { startProxy } from "./support/proxy.mjs";
 import { recipe } from "./support/recipes.mjs";
@@ -165,6 +165,22 @@ for (const driver of [POSTGRES, MYSQL]) {
       assert.equal(await stock(), 8);
     });
 
+    test("a job's run and a leader's term are fenced until their work has settled", async (t) => {
+      const db = await open(t);
+      const lock = connect(t).lock(uniqueKey());
+      const holders = [];
+      function work(holder) {
+        holders.push(holder);
+        return sell(holder, db);
+      }
+      await new Job(lock, { name: "v1" }).run(work);
+      await new Election(lock).run("here", work);
+      for (const ended of holders) {
+        await assert.rejects(sell(ended, db), { code: "lost", refused: true, reason: "released" });
+      }
+      assert.equal(await stock(), 8);
+    });
+
     test("a pool is refused, and its connections are fenced", async (t) => {
       const guard = await connect(t).lock(uniqueKey()).acquire();
       const pool = driver.openPool(address);
@@ -181,6 +197,21 @@ for (const driver of [POSTGRES, MYSQL]) {
       await assert.rejects(guard.fence(admin), { code: "invalid", message: /begin a transaction/ });
       await sell(guard, admin);
       assert.equal(await stock(), 9);
+    });
+
+    test("a function returns the driver's result, or only its rows", async (t) => {
+      const db = await open(t);
+      const dialect = driver === MYSQL ? "mysql" : "postgresql";
+      const query = (statement) => db.query(statement);
+      const onlyRows = (statement) => query(statement).then((result) => result.rows ?? result[0]);
+      for (const run of [query, onlyRows]) {
+        const guard = await connect(t).lock(uniqueKey()).acquire();
+        await db.query("BEGIN");
+        await guard.fence(run, dialect);
+        await db.query("COMMIT");
+        const fenced = `SELECT count(*) FROM tenure_fences WHERE fence = ${guard.fencingToken}`;
+        assert.equal(await numberFrom(admin, fenced), 1);
+      }
     });
 
     test("a function's error is known through the wrapper of an ORM", async (t) => {
@@ -267,6 +298,13 @@ for (const driver of [POSTGRES, MYSQL]) {
     }
   });
 }
+
+test("any other error of a function is thrown as it is", async (t) => {
+  const guard = await connect(t).lock(uniqueKey()).acquire();
+  const failure = new Error("the connection has ended");
+  const fenced = guard.fence(() => Promise.reject(failure), "sqlite");
+  await assert.rejects(fenced, (error) => error === failure);
+});
 
 test("what is no connection is a TypeError", async (t) => {
   const guard = await connect(t).lock(uniqueKey()).acquire();

@@ -224,6 +224,12 @@ test("two copies of the package work side by side, and know each other's errors"
   assert.ok(await server.isClean(key));
 });
 
+test("a program can make its own TenureError", () => {
+  const cause = new RangeError("sold out");
+  const error = new imported.TenureError("busy", "try later", { cause });
+  assert.deepEqual([error.code, error.message, error.cause], ["busy", "try later", cause]);
+});
+
 test("nothing else is a TenureError", () => {
   for (const value of [null, undefined, "lost", { code: "lost" }, new Error()]) {
     assert.equal(value instanceof imported.TenureError, false);

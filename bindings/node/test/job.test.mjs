@@ -75,6 +75,21 @@ test("a run knows its time, guards writes, and cannot be released", async (t) =>
   assert.throws(() => named.value.ensureHeld(), { code: "lost", reason: "released" });
 });
 
+test("a call within the tolerance belongs to the coming time", async (t) => {
+  const MINUTE = 60_000;
+  const client = connect(t);
+  async function scheduledFor(daily, tolerance) {
+    const cron = `${new Date(daily).getUTCMinutes()} ${new Date(daily).getUTCHours()} * * *`;
+    const job = new Job(client.lock(uniqueKey()), { cron, zone: "UTC", tolerance });
+    return (await job.run((run) => run.scheduled.getTime())).value;
+  }
+  const next = Math.ceil(Date.now() / MINUTE) * MINUTE;
+  const later = next + 10 * MINUTE;
+  assert.equal(await scheduledFor(next), next);
+  assert.equal(await scheduledFor(later), later - 24 * 60 * MINUTE);
+  assert.equal(await scheduledFor(later, 20 * MINUTE), later);
+});
+
 test("a period that is done costs one request", async (t) => {
   const proxy = await startProxy(t);
   const job = new Job(connect(t, proxy.url).lock(uniqueKey()), YEARLY);
@@ -128,6 +143,13 @@ test("another schedule is refused unless it names the former one", async (t) => 
   await assert.rejects(new Job(lock, minutely).run(never), { code: "invalid", message: /`was`/ });
   const was = ["0 0 */2 * 1", `CRON_TZ=+05:30 ${LEAP_DAYS}`];
   assert.equal((await new Job(lock, { ...minutely, was }).run(() => {})).outcome, "ran");
+});
+
+test("the former schedule may be one text, in the zone of the new one", async (t) => {
+  const lock = connect(t).lock(uniqueKey());
+  await new Job(lock, { cron: LEAP_DAYS, zone: "+05:30" }).run(() => {});
+  const minutely = new Job(lock, { cron: "* * * * *", zone: "+05:30", was: LEAP_DAYS });
+  assert.equal((await minutely.run(() => {})).outcome, "ran");
 });
 
 test("a loss aborts the work, and is the error of the call", async (t) => {

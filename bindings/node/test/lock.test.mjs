@@ -134,6 +134,14 @@ test("a prefix is on the server and not in the key", async (t) => {
   });
 });
 
+test("a prefix may be any bytes", async (t) => {
+  const key = uniqueKey();
+  const lock = connect(t, url, { prefix: Uint8Array.of(0xfe) }).lock(key);
+  await lock.run(async (guard) => {
+    assert.equal(await server.get(Buffer.from([0xfe, ...Buffer.from(key)])), guard.token);
+  });
+});
+
 test("extend lengthens the lease and never shortens it", async (t) => {
   const key = uniqueKey();
   const guard = await connect(t).lock(key).acquire();
@@ -216,6 +224,13 @@ test("a set has its fencing tokens in the order of the caller's keys", async (t)
   assert.equal(await server.exists(`${prefix}a`, `${prefix}b`), 0);
 });
 
+test("a set takes its keys from any iterable", async (t) => {
+  const keys = [uniqueKey(), uniqueKey()];
+  const locks = connect(t).lockAll(new Set(keys));
+  assert.deepEqual(locks.keys, keys);
+  assert.equal(await locks.run(() => server.exists(keys)), 2);
+});
+
 test("a set takes all keys or none", async (t) => {
   const [first, second] = [uniqueKey(), uniqueKey()];
   const locks = connect(t).lockAll([first, second]);
@@ -249,6 +264,7 @@ test("a semaphore admits holders up to its limit", async (t) => {
   const key = uniqueKey();
   const client = connect(t);
   const semaphore = client.semaphore(key, 3, { label: "pool" });
+  assert.deepEqual([semaphore.key, semaphore.limit], [key, 3]);
   const one = await semaphore.permit().acquire();
   const two = await semaphore.permits(2).acquire();
   assert.deepEqual([one.slots, two.slots], [[0], [1, 2]]);

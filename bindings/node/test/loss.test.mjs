@@ -36,6 +36,7 @@ test("a deleted key is a loss, which aborts the signal and fails each call", asy
   assert.equal(guard.validFor(), null);
   assert.throws(() => signal.throwIfAborted(), GONE);
   assert.throws(() => guard.ensureHeld(), GONE);
+  assert.throws(() => guard.detach(), GONE);
   await assert.rejects(guard.extend(TTL), GONE);
   await assert.rejects(guard.release(), GONE);
   assert.ok(await server.isClean(key));

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { Redis } from "ioredis";
+import { Job, readerOf } from "tenure";
 
 import { startProxy } from "./support/proxy.mjs";
 import { addressOf, connect, connectRival, server, TTL, uniqueKey } from "./support/servers.mjs";
@@ -11,12 +12,33 @@ import { aborted, rejection, until } from "./support/waits.mjs";
 
 const HOUR = 3_600_000;
 
+test("the defaults are those of the manual", async (t) => {
+  const key = uniqueKey();
+  const unset = { ttl: undefined, minValidity: undefined, label: undefined };
+  const lock = connect(t, undefined, unset).lock(key);
+  const began = performance.now();
+  async function assertHasTtl(name, ttl) {
+    const left = await server.pttl(name);
+    // The server rounds its clock to milliseconds.
+    const passed = performance.now() - began + 1;
+    assert.ok(left <= ttl && left >= ttl - passed, `${name} has ${left} left after ${passed}`);
+  }
+  await lock.run(async (guard) => {
+    await assertHasTtl(key, 10_000);
+    await assertHasTtl(`{${key}}:tenure.fence`, 10_000 + 600_000);
+    assert.match(guard.token, new RegExp(`^[0-9a-f]{32}@.*/${process.pid}$`));
+  });
+  await new Job(lock, { name: "v1" }).run(() => {});
+  await assertHasTtl(`{${key}}:tenure.run.period.v1`, 24 * HOUR);
+});
+
 test("ttl is in milliseconds, for every kind of lock", async (t) => {
   const key = uniqueKey();
   const client = connect(t);
   const options = { ttl: 2 * HOUR };
   const permit = client.semaphore(key, 2, options).permit();
-  for (const lock of [client.lock(key, options), client.lockAll([key], options), permit]) {
+  const reader = readerOf(client.lock(key, options));
+  for (const lock of [client.lock(key, options), client.lockAll([key], options), permit, reader]) {
     const left = await lock.run(() => server.pttl(key));
     assert.ok(left > HOUR && left < 3 * HOUR, `${left}`);
   }
@@ -35,6 +57,12 @@ test("maxHold ends the lease of work that hangs", async (t) => {
   const lock = connect(t).lock(uniqueKey(), { maxHold: 50 });
   const work = lock.run(({ signal }) => aborted(signal));
   await assert.rejects(work, { code: "lost", reason: "max_hold" });
+});
+
+test("maxHold limits the validity", async (t) => {
+  const lock = connect(t).lock(uniqueKey(), { maxHold: TTL / 4 });
+  const validity = await lock.run((guard) => guard.validFor());
+  assert.ok(validity > 0 && validity <= TTL / 4, `${validity}`);
 });
 
 test("an infinite maxHold lifts that of the client", async (t) => {
