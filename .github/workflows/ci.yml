@@ -60,7 +60,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
         with:
-          # `cargo xtask compat` builds the releases from their commits.
+          # `cargo xtask compat` builds the last release from its commit.
           fetch-depth: 0
       - uses: actions/setup-go@v7
         with:

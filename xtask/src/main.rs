@@ -6,6 +6,7 @@ mod address;
 mod checks;
 mod ci;
 mod command;
+mod compat;
 mod cross;
 mod deep;
 mod dependencies;
@@ -13,7 +14,6 @@ mod dist;
 mod files;
 mod first_run;
 mod flakes;
-mod frozen;
 mod fuzz;
 mod go;
 mod install;
@@ -47,7 +47,7 @@ fn main() -> ExitCode {
         "quick" => quick::run(rest),
         "ci" => ci::run(rest),
         "soak" => programs::soak(rest),
-        "compat" if rest.first().is_some_and(|verb| verb == "freeze") => programs::freeze(rest),
+        "compat" if rest == ["freeze"] => programs::system_tool(&[], &["releases", "freeze"]),
         "write-scripts" => programs::system_tool(rest, &["go", "write-scripts"]),
         "fuzz" => fuzz::run(rest),
         "flakes" => flakes::run(rest),
@@ -96,7 +96,7 @@ usage: cargo xtask TASK
                                  builds that it needs; ARGS are for its tests
   GROUP [--no-build] [--install] run the suites of a group in turn: check, compat, full, go,
                                  install, newest, node, python or rust
-  compat freeze COMMIT           write the program that uses the new public items of a release
+  compat freeze                  write the program that uses the public items of the last release
   write-scripts                  write the assembled Lua scripts into go/scripts
   fuzz [--seconds N] [--guided] [TARGET]
                                  fuzz the parsers (default: 60 s in total); --guided uses

@@ -23,7 +23,7 @@ pub(crate) fn lint(_: Invocation<'_>) -> Result<(), CommandFailure> {
     run(tool("eslint").args(["--max-warnings=0", "--config", &settings]).args(SOURCES))
 }
 
-/// What is formatted and linted. That leaves out the frozen programs, which nobody may edit.
+/// What is formatted and linted.
 const SOURCES: [&str; 3] = [PACKAGE, "testing/drivers/node", "testing/stacks/node"];
 
 /// The arguments are for `node --test`.

@@ -53,14 +53,6 @@ pub(crate) fn simulate(args: &[String]) -> Result<(), CommandFailure> {
     command::run(world.args(args))
 }
 
-/// Takes `freeze COMMIT`.
-pub(crate) fn freeze(args: &[String]) -> Result<(), CommandFailure> {
-    let [_, commit] = args else {
-        return Err(CommandFailure::new("usage: cargo xtask compat freeze COMMIT"));
-    };
-    system_tool(&[], &["releases", "freeze", commit])
-}
-
 /// Builds `tenure-system`, with `[--install]` in `options`, and runs it.
 pub(crate) fn system_tool(options: &[String], args: &[&str]) -> Result<(), CommandFailure> {
     InstallOptions::parse(options)?;

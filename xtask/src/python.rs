@@ -21,7 +21,7 @@ pub(crate) fn fmt(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
 pub(crate) fn lint(_: Invocation<'_>) -> Result<(), CommandFailure> {
     let tool = |name| tool(&root().join(PYTHON_ENVIRONMENT), name);
     run(tool("ruff").arg("check"))?;
-    // This also checks the types in the frozen programs of the releases.
+    // This also checks the types in the signatures of the last release.
     run(&mut tool("mypy"))?;
     // Separately, since its modules have the names of the drivers'. Some of its ORMs ship no types.
     run(tool("mypy").args(["--ignore-missing-imports", "testing/stacks/python"]))

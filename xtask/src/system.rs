@@ -24,14 +24,6 @@ pub(crate) fn compat(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
     run(command(&["releases"]).args(invocation.args))
 }
 
-/// `compat:command` and `clients`, with the releases that the ordinary run leaves out.
-pub(crate) fn all_releases(_: Invocation<'_>) -> Result<(), CommandFailure> {
-    const ALL_RELEASES: &str = "TENURE_TEST_ALL_RELEASES";
-    let checks = run(command(&["releases"]).env(ALL_RELEASES, "1"));
-    let scenarios = run(command(&["scenarios", "released"]).env(ALL_RELEASES, "1"));
-    checks.and(scenarios)
-}
-
 /// Takes `[FILTER]`.
 pub(crate) fn clients(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
     run(command(&["scenarios"]).args(invocation.args))

@@ -120,7 +120,7 @@ mod tests {
     fn the_go_client_affects_no_suite_of_another_language() {
         let affected = affected_by("go/lock.go").join(" ");
         assert_eq!(affected, "check:tidy rust:xtask go:fmt go:test go:lint");
-        assert_eq!(deferred_by("go/lock.go"), "clients integration:go compat:go");
+        assert_eq!(deferred_by("go/lock.go"), "compat:command clients integration:go compat:go");
     }
 
     #[test]
@@ -129,7 +129,7 @@ mod tests {
             ("clients", "testing/system/src/scenarios/mod.rs"),
             ("clients", "testing/drivers/go/main.go"),
             ("compat:command", "testing/system/src/releases/mod.rs"),
-            ("compat:python", "testing/system/frozen/a/b.py"),
+            ("compat:python", "testing/system/signatures/api.py"),
             ("integration:go", "testing/go/schedulers_test.go"),
             ("integration:go", "docs/jobs.md"),
             ("install:git", "README.md"),
@@ -189,7 +189,7 @@ mod tests {
 
     #[test]
     fn the_suites_with_several_versions_of_the_server_demand_all_programs() {
-        let names = "rust:library clients compat:command faults stacks full:compat full:migration";
+        let names = "rust:library clients compat:command faults stacks full:migration";
         for name in names.split(' ') {
             assert!(programs_for(name).contains(&"build:servers"), "{name}");
         }

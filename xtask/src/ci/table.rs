@@ -10,7 +10,7 @@ use super::suite::{Paths, Suite};
 use crate::install::{MARIADB, POSTGRES, PROMTOOL, TWEMPROXY};
 use crate::test::built::{self, Part};
 use crate::{checks, cross, deep, dependencies, go, install, installed, newest, node, page};
-use crate::{first_run, frozen, python, soak, stacks, system, test};
+use crate::{compat, first_run, python, soak, stacks, system, test};
 
 // One row a suite reads better than the five lines that rustfmt would give it.
 #[rustfmt::skip]
@@ -46,7 +46,7 @@ pub(super) const SUITES: &[Suite] = &[
     Suite { name: "build:go", tier: Build, needs: &[], reads: &[GO], load: Busy, run: go::build },
     Suite { name: "build:optimized", tier: Build, needs: SERVERS, reads: &[LIBRARY, TESTKIT, SYSTEM], load: Builds, run: built::build_optimized },
     Suite { name: "build:stacks", tier: Build, needs: &["build:servers", "build:go"], reads: &[STACKS], load: Busy, run: stacks::build },
-    Suite { name: "build:examples", tier: Build, needs: &[], reads: &[LIBRARY, TESTKIT, EXAMPLES, DRIVERS, FROZEN], load: Busy, run: deep::build_examples },
+    Suite { name: "build:examples", tier: Build, needs: &[], reads: &[LIBRARY, TESTKIT, EXAMPLES, DRIVERS], load: Busy, run: deep::build_examples },
 
     // Tests in real time.
     Suite { name: "python:test", tier: Ordinary, needs: FOR_PYTHON, reads: &[PYTHON_TESTS, pages::PYTHON], load: Waits, run: python::test },
@@ -55,22 +55,22 @@ pub(super) const SUITES: &[Suite] = &[
     Suite { name: "rust:alone", tier: Ordinary, needs: RUST, reads: &[COMMAND, COMMAND_TESTS], load: Crowds, run: |it| built::run(Part::Alone, it) },
     Suite { name: "rust:command", tier: Ordinary, needs: RUST, reads: &[COMMAND, COMMAND_TESTS, pages::COMMAND, MONITORING], load: Waits, run: |it| built::run(Part::Command, it) },
     Suite { name: "rust:lua", tier: Ordinary, needs: RUST, reads: &[CORE_TESTS], load: Waits, run: |it| built::run(Part::Lua, it) },
-    Suite { name: "compat:command", tier: Merge, needs: &["build:servers", "build:releases", "install:command"], reads: &[SYSTEM], load: Waits, run: system::compat },
+    Suite { name: "compat:command", tier: Merge, needs: &["build:servers", "build:releases", "install:command", "build:go"], reads: &[SYSTEM, DRIVERS], load: Waits, run: system::compat },
     Suite { name: "node:test", tier: Ordinary, needs: FOR_NODE, reads: &[NODE_TESTS, pages::NODE], load: Waits, run: node::test },
     Suite { name: "clients", tier: Merge, needs: WITH_RELEASES, reads: &[SYSTEM, DRIVERS], load: Waits, run: system::clients },
     Suite { name: "rust:unit", tier: Ordinary, needs: RUST, reads: &[COMMAND, BRIDGE, DEMO, SYSTEM, CASES, SEEDS, pages::UNIT], load: Waits, run: |it| built::run(Part::Unit, it) },
     Suite { name: "integration:go", tier: Merge, needs: FOR_GO_INTEGRATION, reads: &[GO_TESTS, MONITORING, pages::GO_INTEGRATION], load: Waits, run: go::test_integration },
-    Suite { name: "compat:python", tier: Merge, needs: &["build:databases", "build:system", "install:python"], reads: &[FROZEN], load: Waits, run: frozen::python },
-    Suite { name: "compat:go", tier: Merge, needs: &["build:databases", "build:system", "build:go"], reads: &[FROZEN, GO_TESTS], load: Waits, run: frozen::go },
-    Suite { name: "compat:node", tier: Merge, needs: FOR_NODE, reads: &[FROZEN], load: Waits, run: frozen::node },
+    Suite { name: "compat:python", tier: Merge, needs: FOR_PYTHON, reads: &[SIGNATURES], load: Waits, run: compat::python },
+    Suite { name: "compat:go", tier: Merge, needs: &["build:system", "build:go"], reads: &[SIGNATURES], load: Busy, run: compat::go },
+    Suite { name: "compat:node", tier: Merge, needs: FOR_NODE, reads: &[SIGNATURES], load: Waits, run: compat::node },
 
     // Checks, and tests that do not depend on the clock.
     Suite { name: "check:clippy", tier: Ordinary, needs: &[], reads: ALL_RUST, load: Busy, run: checks::clippy },
     Suite { name: "go:lint", tier: Ordinary, needs: &["build:go"], reads: &[GO_TESTS, DRIVERS, STACKS], load: Busy, run: go::lint },
     Suite { name: "rust:doc", tier: Ordinary, needs: RUST, reads: &[pages::DOC_TESTS], load: Builds, run: built::doc_tests },
-    Suite { name: "python:lint", tier: Ordinary, needs: &["install:python"], reads: &[PYTHON_TESTS, DRIVERS, FROZEN, STACKS, TUTORIAL_SHOP], load: Busy, run: python::lint },
+    Suite { name: "python:lint", tier: Ordinary, needs: &["install:python"], reads: &[PYTHON_TESTS, DRIVERS, SIGNATURES, STACKS, TUTORIAL_SHOP], load: Busy, run: python::lint },
     Suite { name: "node:lint", tier: Ordinary, needs: &["build:node"], reads: &[NODE_TESTS, DRIVERS, STACKS], load: Busy, run: node::lint },
-    Suite { name: "compat:rust", tier: Merge, needs: &["build:releases"], reads: &[SYSTEM, FROZEN], load: Busy, run: frozen::rust },
+    Suite { name: "compat:rust", tier: Merge, needs: &["build:system"], reads: &[SYSTEM, SIGNATURES], load: Busy, run: compat::rust },
     Suite { name: "check:deny", tier: Ordinary, needs: &[], reads: &[LIBRARY, COMMAND, BRIDGE, PYTHON, NODE, DEMO, TOOLS, &["deny.toml"]], load: Busy, run: dependencies::deny },
 
     // The release gate.
@@ -94,8 +94,7 @@ pub(super) const SUITES: &[Suite] = &[
     Suite { name: "full:migration", tier: Gate, needs: CLIENTS, reads: &[DRIVERS], load: Alone, run: system::migration },
     Suite { name: "full:faults", tier: Gate, needs: WITH_OPTIMIZED, reads: &[DRIVERS], load: Alone, run: system::all_faults },
 
-    // Only a change of a format or of a platform's code is likely to affect these.
-    Suite { name: "full:compat", tier: Weekly, needs: WITH_RELEASES, reads: &[DRIVERS], load: Waits, run: system::all_releases },
+    // Only a change of a platform's code is likely to affect these.
     Suite { name: "full:portable", tier: Weekly, needs: SERVERS, reads: ALL_RUST, load: Crowds, run: test::portable::run },
     Suite { name: "full:wine", tier: Weekly, needs: SERVERS, reads: &[LIBRARY, LIBRARY_TESTS, TESTKIT], load: Crowds, run: test::windows::run },
 
@@ -114,7 +113,7 @@ pub(super) const READ_EVERY_FILE: [&str; 2] = ["check:tidy", "rust:xtask"];
 #[rustfmt::skip]
 pub(super) const WITHOUT_ARGUMENTS: &[&str] = &[
     "build:", "check:", "install:", "go:fmt", "go:lint", "node:fmt", "node:lint", "python:fmt",
-    "python:lint", "compat:rust", "full:compat", "full:cross", "full:examples", "full:first-run",
+    "python:lint", "compat:go", "compat:rust", "full:cross", "full:examples", "full:first-run",
     "full:oldest", "newest:rust",
 ];
 
@@ -168,11 +167,11 @@ const CASES: Paths = &[
     "testing/topology/",
 ];
 const DRIVERS: Paths = &["testing/drivers/", "!testing/drivers/README.md"];
-const FROZEN: Paths = &["testing/system/frozen/"];
+const SIGNATURES: Paths = &["testing/system/signatures/"];
 const MODELS: Paths = &["testing/models/"];
 const SEEDS: Paths = &["fuzz/"];
 const STACKS: Paths = &["testing/stacks/", "!testing/stacks/README.md"];
-const SYSTEM: Paths = &["testing/system/", "!testing/system/frozen/"];
+const SYSTEM: Paths = &["testing/system/", "!testing/system/signatures/"];
 const TESTKIT: Paths = &["testing/testkit/"];
 const WORLD: Paths = &["testing/world/"];
 const TOOLS: Paths = &[

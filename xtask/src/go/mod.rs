@@ -1,6 +1,6 @@
 //! Checks all Go code, and tests the Go client at real servers.
 
-mod snippets;
+pub(crate) mod snippets;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -35,7 +35,7 @@ pub(crate) fn lint(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
 /// The arguments are for `go test`.
 pub(crate) fn test(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
     run(&mut system::command(&["go", "check-scripts"]))?;
-    let snippets = snippets::write_module()?;
+    let snippets = snippets::write_module(root(), "target/go-snippets")?;
     run(tool("go", &snippets).args(["vet", "./..."]))?;
     run(tool("go", &snippets).args(["test", "-vet=off", "./..."]))?;
     let mut tests = with_race_detector(&TEST);

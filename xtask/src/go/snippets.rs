@@ -8,19 +8,21 @@ use std::path::{Path, PathBuf};
 
 use crate::command::{CommandFailure, root};
 use crate::files::{code_blocks, write};
+use crate::installed::emptied;
 
-/// Returns the module's directory.
-pub(super) fn write_module() -> Result<PathBuf, CommandFailure> {
-    let module = root().join("target/go-snippets");
+/// Writes the module for the manual of the tree `source` to a `path` in the workspace, and returns
+/// its directory. It uses today's client.
+pub(crate) fn write_module(source: &Path, path: &str) -> Result<PathBuf, CommandFailure> {
     // A snippet that is gone must not be found.
-    drop(fs::remove_dir_all(&module));
+    let module = emptied(path);
     write(&module.join("go.mod"), "module snippets\n\ngo 1.26.0\n")?;
-    write(&module.join("go.work"), WORKSPACE)?;
+    let used = ["go", "go/gocron", "testing/go"].map(|path| format!("{:?}\n", root().join(path)));
+    write(&module.join("go.work"), &format!("go 1.26.0\n\nuse (\n.\n{})\n", used.concat()))?;
     for (language, directory) in MANUALS {
         let mut declarations = HEAD.to_owned();
         let mut programs = 0;
         for page in PAGES {
-            for snippet in read_snippets(&root().join(directory).join(page))? {
+            for snippet in read_snippets(&source.join(directory).join(page))? {
                 if snippet.contains("\npackage ") {
                     programs += 1;
                     write(&module.join(format!("{language}{programs}/main.go")), &snippet)?;
@@ -51,8 +53,6 @@ fn snippets(page: &Path, text: &str) -> Vec<String> {
     }
     found
 }
-
-const WORKSPACE: &str = "go 1.26.0\n\nuse (\n.\n../../go\n../../go/gocron\n../../testing/go\n)\n";
 
 /// Each language of the manual, with the directory of its pages.
 const MANUALS: [(&str, &str); 2] = [("english", "docs"), ("chinese", "docs/zh-CN")];

@@ -49,7 +49,7 @@ pub enum Event {
     End { worker: Worker, loss: Option<String> },
     /// The worker's last hold has ended before its work was done, since its time ran out.
     Timeout { worker: Worker },
-    /// This client is of an earlier release.
+    /// This client is of the last release.
     Released { client: usize },
     /// The observer reports a leader's value, which is its client's number, and its fencing token.
     Observed { leader: Option<(String, u64)> },

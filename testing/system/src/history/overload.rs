@@ -96,8 +96,6 @@ impl History {
     /// wide, since the places are drawn.
     pub(super) fn starved_groups(&self) -> Vec<String> {
         const MAX_RATIO: usize = 5;
-        /// The large clients of a release have only a few entries, and get about a quarter.
-        const MAX_RATIO_OF_RELEASE: usize = 20;
         let groups = self.groups();
         let is_finished = |hold: &&Hold| hold.timed_out.is_none();
         let finished: Vec<_> = self.holds_before_finish().filter(is_finished).collect();
@@ -108,8 +106,7 @@ impl History {
             let is_member = |client| groups.get(&client) == Some(group);
             let own = finished.iter().filter(|hold| is_member(hold.worker.0)).count();
             let own_calls = calls.iter().filter(|wait| is_member(wait.worker.0)).count();
-            let ratio = if group.is_released { MAX_RATIO_OF_RELEASE } else { MAX_RATIO };
-            if own * ratio * calls.len() < own_calls * finished.len() {
+            if own * MAX_RATIO * calls.len() < own_calls * finished.len() {
                 found.push(format!(
                     "{group:?} made {own_calls} of {} calls, and finished {own} of {} holds",
                     calls.len(),

@@ -332,7 +332,7 @@ fn a_group_that_calls_in_vain_is_found() {
     };
     served(0).passes();
     served(0).add(1, Event::Released { client: 1 }).breaks(Rule::FairShare);
-    served(1).add(1, Event::Released { client: 1 }).passes();
+    served(3).add(1, Event::Released { client: 1 }).passes();
     let larger = |times| {
         let second_worker = Event::Error { worker: Worker(1, 1), text: String::new() };
         served(times).add(2, second_worker).fault(None, Errors, [1, 3])

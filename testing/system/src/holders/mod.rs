@@ -31,7 +31,7 @@ pub enum Client {
     Rust,
     /// The package's API for asyncio, in `TENURE_PYTHON`.
     Python,
-    /// The Go module, or that of the release that `TENURE_GO_RELEASE` names.
+    /// The Go module, or that of the last release if `TENURE_GO_RELEASE` is set.
     Go,
     /// The Node.js package, in `TENURE_NODE_PACKAGE`.
     Node,
@@ -76,8 +76,8 @@ impl Client {
 pub struct Holder<'a> {
     /// Its language.
     pub client: Client,
-    /// The release whose Go client it is, instead of `client`.
-    pub release: Option<&'a str>,
+    /// Whether it is the last release's Go client, instead of `client`.
+    pub is_released: bool,
     /// Its number in the history.
     pub number: usize,
     /// The address of the servers, as the library reads it.
@@ -98,9 +98,9 @@ impl Holder<'_> {
     /// # Errors
     /// If this program does not know its own path, or the counters have no port.
     pub fn command(&self) -> Result<Command, Trouble> {
-        let client = if self.release.is_some() { Client::Go } else { self.client };
-        let mut command = match (client, self.release, env::var_os("TENURE_HOLDER")) {
-            (_, Some(commit), _) => Command::new(releases::go_program(commit)?),
+        let client = if self.is_released { Client::Go } else { self.client };
+        let mut command = match (client, self.is_released, env::var_os("TENURE_HOLDER")) {
+            (_, true, _) => Command::new(releases::go_program()?),
             (Client::Rust, _, Some(program)) => Command::new(program),
             (Client::Rust | Client::Command, ..) => Command::new(env::current_exe()?),
             (Client::Python, ..) => Command::new(installed::python()?),
@@ -131,9 +131,9 @@ impl Holder<'_> {
     }
 }
 
-/// The holder of the release in `TENURE_GO_RELEASE`, which the first call builds.
+/// The holder of the last release, if `TENURE_GO_RELEASE` is set. The first call builds it.
 fn released_go_program() -> Option<Result<PathBuf, Trouble>> {
-    env::var("TENURE_GO_RELEASE").ok().map(|commit| releases::go_program(&commit))
+    env::var_os("TENURE_GO_RELEASE").map(|_| releases::go_program())
 }
 
 /// Makes this process the holder of the client with this name.

@@ -31,7 +31,7 @@ pub(crate) struct Settings {
     pub(crate) counters: u16,
     pub(crate) script: String,
     /// The servers that may have the fenced counters, if those are behind `read` and `commit`.
-    /// Only the Go holder of 456d52ee connects to them; the others ask whether there are any.
+    /// The holders, also those of the last release, only ask whether there are any.
     pub(crate) guarded_ports: Vec<u16>,
 }
 

@@ -1,6 +1,7 @@
-//! Builds the command of each release from the repository's history.
+//! Builds the last release's command and Go programs from the repository's history.
 
 use std::collections::BTreeSet;
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::{self, Command};
 use std::sync::{Mutex, PoisonError};
@@ -8,69 +9,80 @@ use std::{env, fs};
 
 use tenure_testkit::workspace_dir;
 
-use super::list::{Release, work_dir};
+use super::last::{self, COMMIT, work_dir};
 use crate::Trouble;
 
 /// The package that [`share_dependencies`] writes.
 pub(super) const FEATURES: &str = "same-features";
 
-/// The path of a release's command. It is built unless an earlier call or run has done that.
-pub(crate) fn command(commit: &str) -> Result<PathBuf, Trouble> {
-    // Cargo gives the builds of all releases the same file names.
-    static BUILDING: Mutex<()> = Mutex::new(());
+/// The path of the release's command. It is built unless an earlier call or run has done that.
+pub(crate) fn command() -> Result<PathBuf, Trouble> {
+    built_once("tenure", |program| {
+        fs::copy(compile_command()?, program)?;
+        Ok(())
+    })
+}
 
-    let release = Release::named(commit)?;
-    let program = release.dir().join("tenure");
-    let is_built = || program.is_file() && release.source().is_dir();
-    if is_built() {
-        return Ok(program);
-    }
+/// The path of a program that obeys orders with the release's Go client, and that release's
+/// version of go-redis.
+pub(crate) fn go_program() -> Result<PathBuf, Trouble> {
+    built_once("tenure-go", |program| compile_go(&go_drivers()?, "./ours", program))
+}
+
+/// The paths of the Go program for jobs, with the release's client and with today's.
+pub(super) fn go_job_programs() -> Result<[PathBuf; 2], Trouble> {
+    let drivers = workspace_dir().join(GO_DRIVERS);
+    let todays = work_dir().join("job-go");
+    let released = last::dir().join("job-go");
     let _building = BUILDING.lock().unwrap_or_else(PoisonError::into_inner);
-    if !is_built() {
+    compile_go(&drivers, "./job", &todays)?;
+    compile_go(&go_drivers()?, drivers.join("job/main.go"), &released)?;
+    Ok([released, todays])
+}
+
+const GO_DRIVERS: &str = "testing/drivers/go";
+
+/// Checks run in threads, and must not build the same program at the same time.
+static BUILDING: Mutex<()> = Mutex::new(());
+
+/// The path of one of the release's programs. `build` writes it to its argument, unless it exists.
+fn built_once(
+    name: &str,
+    build: impl FnOnce(&Path) -> Result<(), Trouble>,
+) -> Result<PathBuf, Trouble> {
+    let program = last::dir().join(name);
+    let _building = BUILDING.lock().unwrap_or_else(PoisonError::into_inner);
+    if !program.is_file() {
         // The rename keeps half a copy from counting as built.
         let part = program.with_extension("part");
-        fs::copy(compile(release)?, &part)?;
+        build(&part)?;
         fs::rename(part, &program)?;
     }
     Ok(program)
 }
 
-/// The path of a program that obeys orders with a release's Go client, and that release's
-/// version of go-redis. It is built unless an earlier call or run has done that.
-pub(crate) fn go_program(commit: &str) -> Result<PathBuf, Trouble> {
-    static BUILDING: Mutex<()> = Mutex::new(());
+/// The module of the release's Go drivers, which has the release's client.
+fn go_drivers() -> Result<PathBuf, String> {
+    Ok(source()?.join(GO_DRIVERS))
+}
 
-    let release = Release::named(commit)?;
-    let program = release.dir().join("tenure-go");
-    let _building = BUILDING.lock().unwrap_or_else(PoisonError::into_inner);
-    if !program.is_file() {
-        // Another process may be compiling the release's command from its own copy.
-        let source = release.dir().join("go-source");
-        extract_to(release, &source)?;
-        let part = program.with_extension("part");
-        let module =
-            if release.is_at_least("4e649d77") { "testing/drivers/go" } else { "interop/go" };
-        let mut go = Command::new("go");
-        go.current_dir(source.join(module)).env("CGO_ENABLED", "0");
-        output(go.args(["build", "-o"]).arg(&part).arg("./ours"))?;
-        fs::rename(part, &program)?;
-    }
-    Ok(program)
+fn compile_go(module: &Path, package: impl AsRef<OsStr>, program: &Path) -> Result<(), Trouble> {
+    let mut go = Command::new("go");
+    go.current_dir(module).env("CGO_ENABLED", "0");
+    output(go.args(["build", "-buildvcs=false", "-o"]).arg(program).arg(package))?;
+    Ok(())
 }
 
 /// Compiles only the release's own crates, without optimization or debug information.
-fn compile(release: &Release) -> Result<PathBuf, Trouble> {
-    extract(release)?;
-    share_dependencies(&release.source())?;
-    let mut build = cargo(&release.source());
+fn compile_command() -> Result<PathBuf, Trouble> {
+    let source = source()?;
+    share_dependencies(&source)?;
+    let mut build = cargo(&source);
     build.args(["build", "-p", "tenure-cli", "-p", FEATURES, "--bin", "tenure"]);
-    // These settings also give the results other file names than those of today's crates. Each
-    // release has its own number of units, or cargo would run the previous release's build scripts.
-    let units = format!("codegen-units={}", 16 + release.position());
+    // These settings also give the results other file names than those of today's crates.
     for package in ["tenure-core", "tenure", "tenure-cli"] {
-        let settings =
-            ["opt-level=0", "debug=false", "debug-assertions=false", "incremental=false"];
-        for setting in settings.into_iter().chain([units.as_str()]) {
+        for setting in ["opt-level=0", "debug=false", "debug-assertions=false", "incremental=false"]
+        {
             build.args(["--config", &format!("profile.dev.package.{package}.{setting}")]);
         }
     }
@@ -142,37 +154,36 @@ pub(crate) fn output(command: &mut Command) -> Result<String, String> {
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
-/// Writes a release's files to [`Release::source`], unless they are there.
-pub(super) fn extract(release: &Release) -> Result<(), String> {
-    let source = release.source();
+/// The directory with the release's files, which the first call writes.
+pub(super) fn source() -> Result<PathBuf, String> {
+    let source = last::source();
     if source.is_dir() {
-        return Ok(());
+        return Ok(source);
     }
     // Another suite may be extracting or reading them, so they must appear all at once.
     let part = source.with_file_name(format!("source-{}", process::id()));
-    extract_to(release, &part)?;
+    extract_to(&part)?;
     if fs::rename(&part, &source).is_err() {
         fs::remove_dir_all(&part).map_err(|error| format!("{}: {error}", part.display()))?;
     }
-    Ok(())
+    Ok(source)
 }
 
-fn extract_to(release: &Release, source: &Path) -> Result<(), String> {
-    let commit = release.commit;
+fn extract_to(source: &Path) -> Result<(), String> {
     let git = || {
         let mut git = Command::new("git");
         git.current_dir(workspace_dir());
         git
     };
-    if output(git().args(["cat-file", "-e", &format!("{commit}^{{commit}}")])).is_err() {
+    if output(git().args(["cat-file", "-e", &format!("{COMMIT}^{{commit}}")])).is_err() {
         return Err(format!(
-            "the release {commit} is not in the history of this repository: the check needs a \
+            "the release {COMMIT} is not in the history of this repository: the check needs a \
              full clone; in a shallow one, run `git fetch --unshallow`"
         ));
     }
     fs::create_dir_all(source).map_err(|error| format!("{}: {error}", source.display()))?;
     let archive = source.with_extension("tar");
-    output(git().args(["archive", commit, "--output"]).arg(&archive))?;
+    output(git().args(["archive", COMMIT, "--output"]).arg(&archive))?;
     // The files get the time of now. With that of the commit, cargo would take the build of the
     // previous release in the shared target directory for a fresh one.
     output(Command::new("tar").arg("-xmf").arg(&archive).arg("-C").arg(source))?;

@@ -1,6 +1,7 @@
 //! A package outside of the workspace that depends on one version of the library, as a user's does.
 
 use std::fs;
+use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -8,9 +9,10 @@ use serde_json::Value;
 use tenure_testkit::workspace_dir;
 
 use crate::releases::build::{FEATURES, cargo, checks_dir, output, share_dependencies};
-use crate::releases::list::{Release, work_dir};
+use crate::releases::last::{self, work_dir};
+use crate::releases::manual;
 
-/// The frozen programs of releases, their examples and the programs in their documents.
+/// The release's signatures, its examples, and the programs in its manual and its API docs.
 #[derive(Debug)]
 pub(crate) struct Package {
     dir: PathBuf,
@@ -18,25 +20,21 @@ pub(crate) struct Package {
 
 impl Package {
     /// Writes the package. It uses the library of the workspace at `root`, with all features that
-    /// the last of the releases has. `api` has their frozen lines.
-    pub(crate) fn write(releases: &[Release], root: &Path, api: &str) -> Self {
+    /// the release has. `api` has the lines of the signatures.
+    pub(crate) fn write(root: &Path, api: &str) -> Self {
         let dir = work_dir().join("programs");
-        // The examples of other releases must not be found.
+        // The examples of another release must not be found.
         drop(fs::remove_dir_all(&dir));
         fs::create_dir_all(dir.join("src")).expect("make a directory");
         let write = |name: &str, text: &str| fs::write(dir.join(name), text).expect("write a file");
-        write("Cargo.toml", &manifest(releases.last().expect("a release"), root));
+        write("Cargo.toml", &manifest(root));
         write("src/api.rs", &format!("fn is_send(_: impl Send) {{}}\n{api}"));
-        let mut library = "mod api;\n".to_owned();
-        for release in releases {
-            let name = format!("release_{}", release.commit);
-            library += &format!("mod {name};\n");
-            write(&format!("src/{name}.rs"), &module(release));
-            let edits = if root == release.source() { &[] } else { release.edits_of_examples };
-            let examples = release.source().join("crates/tenure/examples");
-            copy_programs(&examples, &dir.join("examples"), &format!("{name}_"), edits);
-        }
+        write("src/manual.rs", &manual::programs(&last::source()));
+        let by_hand = last::signatures().join("by_hand.rs");
+        let library = format!("mod api;\n#[path = {by_hand:?}]\nmod by_hand;\nmod manual;\n");
         write("src/lib.rs", &library);
+        symlink(last::source().join("crates/tenure/examples"), dir.join("examples"))
+            .expect("link the examples");
         share_dependencies(&dir).expect("write a package");
         Self { dir }
     }
@@ -62,7 +60,7 @@ impl Package {
     }
 }
 
-/// Replaces a position in the frozen program with the name of the item on that line.
+/// Replaces a position in the signatures with the name of the item on that line.
 fn with_item(error: &str, api: &str) -> String {
     let named = || {
         let (position, message) = error.strip_prefix("src/api.rs:")?.split_once(": ")?;
@@ -84,13 +82,13 @@ pub(crate) fn described(root: &Path, name: &str) -> Value {
 /// The features that users may name, with what each one enables.
 pub(crate) fn features(package: &Value) -> Vec<(&str, &[Value])> {
     let all = package["features"].as_object().into_iter().flatten();
-    // It is documented as no part of the API.
-    let public = all.filter(|(name, _)| *name != "simulation");
+    // The release documents the first as deprecated, and the second as no part of the API.
+    let public = all.filter(|(name, _)| !["file", "simulation"].contains(&name.as_str()));
     public.map(|(name, enables)| (name.as_str(), &**enables.as_array().expect("a list"))).collect()
 }
 
-fn manifest(release: &Release, root: &Path) -> String {
-    let released = described(&release.source(), "tenure");
+fn manifest(root: &Path) -> String {
+    let released = described(&last::source(), "tenure");
     let features: Vec<_> = features(&released).into_iter().map(|(name, _)| name).collect();
     let library = root.join("crates/tenure");
     format!(
@@ -110,6 +108,7 @@ rusqlite = {{ version = "*", default-features = false }}
 rustls = {{ version = "0.23", default-features = false }}
 serde_core = {{ version = "1", default-features = false }}
 sha1_smol = "1"
+smol = "2"
 thiserror = "2"
 tokio = {{ version = "1", features = ["macros", "rt-multi-thread", "time"] }}
 
@@ -119,7 +118,6 @@ default = ["cron"]
 cron = []
 
 [lints.rust]
-deprecated = "allow"
 irrefutable_let_patterns = "allow"
 unused = "allow"
 
@@ -129,64 +127,4 @@ debug = "line-tables-only"
 incremental = false
 "#
     )
-}
-
-/// Copies a directory of programs, puts a prefix before their names, and replaces texts in them.
-fn copy_programs(from: &Path, to: &Path, prefix: &str, edits: &[(&str, &str)]) {
-    fs::create_dir_all(to).expect("make a directory");
-    for entry in fs::read_dir(from).expect("list the examples").flatten() {
-        let copy = to.join(format!("{prefix}{}", entry.file_name().display()));
-        if entry.path().is_dir() {
-            copy_programs(&entry.path(), &copy, "", edits);
-            continue;
-        }
-        let text = fs::read_to_string(entry.path()).expect("read an example");
-        let text = edits.iter().fold(text, |text, (old, new)| text.replace(old, new));
-        fs::write(copy, text).expect("write an example");
-    }
-}
-
-/// A release's module: its `by_hand.rs`, and a function for each program in the documents.
-fn module(release: &Release) -> String {
-    let by_hand = release.frozen().join("by_hand.rs");
-    let mut module = format!("#[path = {by_hand:?}]\nmod by_hand;\nuse by_hand::*;\n");
-    let pages = fs::read_dir(release.source().join("docs")).expect("list the documents");
-    let mut pages: Vec<_> = pages.flatten().map(|entry| entry.path()).collect();
-    pages.retain(|page| page.extension().is_some_and(|extension| extension == "md"));
-    pages.retain(|page| !page.to_string_lossy().ends_with(".zh-CN.md"));
-    pages.sort();
-    pages.insert(0, release.source().join("README.md"));
-    for page in pages {
-        for program in programs_in(&fs::read_to_string(&page).expect("read a document")) {
-            module += &format!(
-                "\n// {}\nconst _: () = {{\n\
-                 async fn program() -> Result<(), Box<dyn std::error::Error>> {{\n\
-                 {program}Ok(())\n}}\n}};\n",
-                page.display()
-            );
-        }
-    }
-    module
-}
-
-/// The blocks of Rust in a page, with the lines that rustdoc hides.
-fn programs_in(page: &str) -> Vec<String> {
-    let blocks = page.split("\n```rust").skip(1);
-    let program = |block: &str| {
-        let lines = block.lines().skip(1).take_while(|line| *line != "```");
-        lines.map(|line| format!("{}\n", line.strip_prefix("# ").unwrap_or(line))).collect()
-    };
-    blocks.map(program).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::programs_in;
-
-    #[test]
-    fn only_the_blocks_of_rust_are_programs() {
-        let page =
-            "# A\n```rust,no_run\n# fn a() {}\na();\n```\n```sh\nb\n```\n```rust\nc();\n```\n";
-        assert_eq!(programs_in(page), ["fn a() {}\na();\n", "c();\n"]);
-    }
 }

@@ -2,12 +2,9 @@
 
 use tenure_testkit::{Clock, Deployment, DeploymentBuilder, ServerKind, Setup, Tool};
 
-use crate::releases::list::Release;
-
-/// A release and today's version.
-#[derive(Debug)]
+/// The last release's command and today's.
+#[derive(Clone, Debug)]
 pub(crate) struct Versions {
-    pub(crate) release: &'static Release,
     pub(crate) old: Tool,
     pub(crate) today: Tool,
 }
@@ -20,14 +17,8 @@ impl Versions {
 
     /// One server of each kind, at which both versions can acquire locks at once, and the address.
     pub(crate) fn quorum(&self) -> (Deployment, String) {
-        let quorum = Deployment::start(Setup::Quorum(ServerKind::ALL.len()));
-        let (opener, url) = if self.release.has_once_and_init() {
-            (&self.old, quorum.url())
-        } else {
-            // Such a release takes a new server for a restarted one, unless it is declared durable.
-            (&self.today, quorum.url_with("durable=yes"))
-        };
-        opener.run(&url, "init").code(0);
+        let quorum = quorum_opened_by(&self.old);
+        let url = quorum.url();
         (quorum, url)
     }
 }

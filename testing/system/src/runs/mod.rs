@@ -82,8 +82,8 @@ pub fn run(args: &[String]) -> Result<bool, Trouble> {
     if selected.iter().any(Case::detects_races) {
         build_go_race_program()?;
     }
-    for commit in selected.iter().filter_map(|case| case.plan.release) {
-        releases::go_program(commit)?;
+    if selected.iter().any(|case| case.plan.has_released_holders) {
+        releases::go_program()?;
     }
     println!("TENURE_SEED={seed}");
     let failures = Failures::default();

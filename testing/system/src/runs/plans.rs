@@ -81,7 +81,7 @@ fn overloads() -> Vec<Plan> {
     vec![
         plan("overload_sizes", MixedSizes).clients(&[Rust, Python, Go, Node]).in_ci(&[Go]),
         plan("overload_work", LimitOnWork).in_ci(&[Rust, Go]),
-        plan("overload_released", MixedSizes).beside_release("4e649d77").in_ci(&[Rust]),
+        plan("overload_released", MixedSizes).beside_release().in_ci(&[Rust]),
     ]
 }
 

@@ -33,8 +33,8 @@ pub(super) struct Plan {
     /// take, so that nothing hides a stall.
     pub(super) calm: Duration,
     pub(super) waits_for_replicas: bool,
-    /// Every second holder is the Go client of this release.
-    pub(super) release: Option<&'static str>,
+    /// Every second holder is the Go client of the last release.
+    pub(super) has_released_holders: bool,
     /// Every second holder is in Rust, beginning with the first.
     is_mixed: bool,
     /// The versions of the server, if the plan depends on them. CI uses the first.
@@ -62,7 +62,7 @@ impl Plan {
             processes: 3,
             calm: limits.recovery + secs(2),
             waits_for_replicas: false,
-            release: None,
+            has_released_holders: false,
             is_mixed: false,
             kinds: None,
             clients: &Client::ALL,
@@ -98,8 +98,8 @@ impl Plan {
         Self { waits_for_replicas: true, ..self }
     }
 
-    pub(super) fn beside_release(self, commit: &'static str) -> Self {
-        Self { release: Some(commit), ..self }
+    pub(super) fn beside_release(self) -> Self {
+        Self { has_released_holders: true, ..self }
     }
 
     /// A copy in which Go contends with Rust.
@@ -209,14 +209,14 @@ impl<'a> Run<'a> {
     }
 
     pub(super) fn spawn(&self, number: usize, url: &str) -> Process {
-        let release = if number % 2 == 1 { self.plan.release } else { None };
-        if release.is_some() {
+        let is_released = self.plan.has_released_holders && number % 2 == 1;
+        if is_released {
             self.recorder.record(Event::Released { client: number });
         }
         let is_rust = self.plan.is_mixed && number.is_multiple_of(2);
         let holder = Holder {
             client: if is_rust { Rust } else { self.case.client },
-            release,
+            is_released,
             number,
             url,
             ttl: self.plan.limits.ttl,

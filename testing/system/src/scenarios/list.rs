@@ -25,7 +25,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         .only(&[OwnClient::Rust, OwnClient::Go]),
     scenario("all languages and the command share a queue", waiting::all_languages)
         .only(&[OwnClient::Node]),
-    scenario("the released Go clients take turns", waiting::released_go).only(GO),
+    scenario("the released Go client takes turns", waiting::released_go).only(GO),
     scenario("max_hold frees the lock of a hung holder", holding::hung)
         .with_expiry()
         .also_on_quorum(),

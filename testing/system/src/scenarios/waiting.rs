@@ -16,29 +16,22 @@ pub(super) fn in_order(scene: &Scene<'_>) -> Result<(), Trouble> {
     queue.serve()
 }
 
-/// Each client takes the lock over from each released client, and hands it over to that one and to
-/// another of today's. Each release has its own queue, since an inspection lists only 100 waiters.
+/// Each client takes the lock over from the last release's command and from its Go client, and
+/// hands it over to both, and to another of today's.
 pub(super) fn mixed(scene: &Scene<'_>) -> Result<(), Trouble> {
     let clients = OwnClient::ALL;
-    for release in releases::checked_since("dde96b7d") {
-        let mut queue = Line::behind(scene, scene.start(LONG_TTL)?)?;
-        for client in clients {
-            queue.add_released_command(release)?;
-            queue.add(scene.start_other(*client)?)?;
-        }
-        queue.add_released_command(release)?;
-        queue.serve()?;
-    }
-
-    // The command and the Go client of the latest release also meet each other.
-    let latest = releases::checked_since(FIRST_WITH_GO).last().ok_or("no release has Go")?;
+    let released = Tool::new(releases::LAST, releases::command()?);
     let mut queue = Line::behind(scene, scene.start(LONG_TTL)?)?;
-    queue.add_released_command(latest)?;
     for client in clients {
-        queue.add(start_released_go(scene, latest)?)?;
+        queue.add_command("the released command", &released)?;
         queue.add(scene.start_other(*client)?)?;
     }
-    queue.add(start_released_go(scene, latest)?)?;
+    queue.add_command("the released command", &released)?;
+    for client in clients {
+        queue.add(start_released_go(scene)?)?;
+        queue.add(scene.start_other(*client)?)?;
+    }
+    queue.add(start_released_go(scene)?)?;
     for client in clients.iter().chain(clients.first()) {
         queue.add(scene.start_other(*client)?)?;
     }
@@ -58,17 +51,14 @@ pub(super) fn all_languages(scene: &Scene<'_>) -> Result<(), Trouble> {
     queue.serve()
 }
 
-/// Each released Go client and today's hand the lock to each other.
+/// The last release's Go client and today's hand the lock to each other.
 pub(super) fn released_go(scene: &Scene<'_>) -> Result<(), Trouble> {
-    for release in releases::checked_since(FIRST_WITH_GO) {
-        let mut queue = Line::behind(scene, start_released_go(scene, release)?)?;
-        for _ in 0..2 {
-            queue.add(scene.start(LONG_TTL)?)?;
-            queue.add(start_released_go(scene, release)?)?;
-        }
-        queue.serve()?;
+    let mut queue = Line::behind(scene, start_released_go(scene)?)?;
+    for _ in 0..2 {
+        queue.add(scene.start(LONG_TTL)?)?;
+        queue.add(start_released_go(scene)?)?;
     }
-    Ok(())
+    queue.serve()
 }
 
 /// The lock goes from two readers to the client, and from there to both again.
@@ -153,10 +143,6 @@ impl<'a> Line<'a> {
         Ok(())
     }
 
-    fn add_released_command(&mut self, release: &'static str) -> Result<(), Trouble> {
-        self.add_command(release, &Tool::new(release, releases::command(release)?))
-    }
-
     /// Its job answers like a program which is given `acquire`, `fence` and `release`.
     fn add_command(&mut self, name: &'static str, tool: &Tool) -> Result<(), Trouble> {
         let job = r#"echo held; read -r _; echo "fence $TENURE_FENCE"; read -r _; echo released"#;
@@ -194,10 +180,7 @@ impl<'a> Line<'a> {
     }
 }
 
-fn start_released_go(scene: &Scene<'_>, release: &str) -> Result<Program, Trouble> {
-    let program = Command::new(releases::go_program(release)?);
+fn start_released_go(scene: &Scene<'_>) -> Result<Program, Trouble> {
+    let program = Command::new(releases::go_program()?);
     Program::start_at("released Go", program, &scene.url(), LONG_TTL)
 }
-
-/// The first release that has a Go client.
-const FIRST_WITH_GO: &str = "a829bdd8";

@@ -6,25 +6,13 @@ use tenure_testkit::{Ran, Server, ServerKind, Tool};
 
 use super::answers::difference;
 use super::queue::assert_prompt;
-use crate::releases::list::Release;
+use crate::releases::last;
 use crate::releases::versions::{Versions, frozen_server};
 
-/// The first release described its permissions in prose, and lacked some that are needed now.
-pub(super) fn is_documented(release: &Release) -> bool {
-    release.is_at_least("cb1315d")
-}
-
 pub(super) fn is_enough(versions: &Versions) {
-    let users = users(versions.release);
+    let users = users();
     let [full, ..] = users.as_slice() else { panic!("no ACL SETUSER in the release's documents") };
-    let mut scripts = SCRIPTS.to_vec();
-    if versions.release.is_at_least("dde96b7d") {
-        scripts.extend(SINCE_DDE96B7D);
-    }
-    if versions.release.is_at_least("4e649d77") {
-        scripts.extend(SINCE_4E649D77);
-    }
-    for script in scripts {
+    for script in SCRIPTS {
         let mut is_permitted = false;
         for user in &users {
             let old = run(&versions.old, user, script);
@@ -45,7 +33,7 @@ pub(super) fn is_enough(versions: &Versions) {
 }
 
 /// `THREE` names a quorum.
-const SCRIPTS: [&str; 7] = [
+const SCRIPTS: &[&str] = &[
     "tenure ping --json order:7",
     "tenure status --allow-stale --json order:7; [ $? = 1 ]",
     "export TENURE_TOKEN=$(tenure acquire --ttl 1m --label ann order:7)
@@ -55,17 +43,13 @@ const SCRIPTS: [&str; 7] = [
     "tenure once --every 366d order:7 -- true && tenure once --every 366d order:7 -- false",
     "export TENURE_SERVERS=$THREE
      tenure init --json && tenure once --period p order:7 -- true && tenure ping --json order:7",
-];
-
-const SINCE_DDE96B7D: [&str; 4] = [
     "tenure run --limit 2 order:7 -- tenure run -n --shared --also order:9 order:8 -- true",
     "tenure elect --value v order:7 -- tenure leader --json order:7",
     "tenure once --cron @yearly --tz UTC order:7 -- true",
     "tenure list --json 'order:*'",
+    "tenure retire order:7",
+    "tenure ping --wait-all 0 --json order:7",
 ];
-
-const SINCE_4E649D77: [&str; 2] =
-    ["tenure retire order:7", "tenure ping --wait-all 0 --json order:7"];
 
 fn run(tool: &Tool, user: &[String], script: &str) -> Ran {
     let count = if script.contains("$THREE") { 3 } else { 1 };
@@ -83,10 +67,10 @@ fn address_for(user: &[String], server: &Server) -> String {
 }
 
 /// The commands `ACL SETUSER` in the release's page on permissions; the first may hold locks.
-fn users(release: &Release) -> Vec<Vec<String>> {
-    let page = release.source().join("docs/acl.md");
+fn users() -> Vec<Vec<String>> {
+    let page = last::source().join("docs/acl.md");
     let page = fs::read_to_string(page).expect("read the page on permissions");
-    // The scripts have the keys that the first releases documented.
+    // The scripts and the jobs of the other checks lock keys that begin with `order:`.
     let page = page.replace("lock:*", "order:*");
     let blocks = page.split("```").filter_map(|block| block.strip_prefix("text\n"));
     // A command without a password only changes a user.

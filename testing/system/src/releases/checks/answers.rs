@@ -6,13 +6,13 @@ use std::fs;
 use serde_json::Value;
 use tenure_testkit::{Ran, Server, ServerKind, TempDir, Tool};
 
-use crate::releases::list::Release;
+use crate::releases::last;
 use crate::releases::versions::Versions;
 
-/// Scripts for every release. Each gets an empty directory, and a new server with the keys `hash`,
+/// Each script gets an empty directory, and a new server with the keys `hash`,
 /// `foreign` and `damaged`. `THREE` names a quorum, `GUARDED` a server with the password `secret`,
 /// and `NOWHERE` no server.
-const FOR_ALL: &[&str] = &[
+const SCRIPTS: &[&str] = &[
     "tenure run --report 1 k -- true",
     "tenure run --report 1 k -- sh -c 'exit 3'",
     "tenure run --report 1 k -- sh -c 'kill -TERM $$'",
@@ -36,18 +36,6 @@ const FOR_ALL: &[&str] = &[
      tenure status --json k; tenure extend --ttl 1h k && tenure release k && wait $!",
     "export TENURE_TOKEN=$(tenure acquire --ttl 1m other)
      tenure extend --ttl 1m k; echo $?; tenure release foreign",
-];
-
-/// Scripts that cb1315d refuses, or answers in another way.
-const ONLY_FOR_7F74CE7: &[&str] = &[
-    "tenure run --ttl 10 --kill-after 5 k -- true",
-    "echo secret | tenure run --server \"$GUARDED?password_file=/dev/stdin\" k -- true",
-    // It claimed that a quorum has no waiters. They are unknown, and `null` now.
-    "export TENURE_SERVERS=$THREE,$NOWHERE
-     tenure run --label ann k -- tenure status --json k | sed 's/.waiting.:0,.waiters.:..,//'",
-];
-
-const SINCE_CB1315D: &[&str] = &[
     "tenure run --report 1 hash -- true",
     "tenure acquire --ttl 1m k >/dev/full",
     "ulimit -n 4; tenure status k",
@@ -78,9 +66,6 @@ const SINCE_CB1315D: &[&str] = &[
     "server=$TENURE_SERVERS; unset TENURE_SERVERS; tenure run --server $server k -- tenure wait other",
     "export TENURE_SERVERS=$THREE,$NOWHERE
      tenure run --label ann k -- tenure status --json k",
-];
-
-const SINCE_DDE96B7D: &[&str] = &[
     "tenure acquire --ttl 1m --label ann --limit 3 --permits 2 --json k
      tenure status --json k; tenure list --json k; tenure run -n --limit 3 --permits 2 k -- true",
     "tenure run --label ann --shared k -- tenure list --json k",
@@ -104,18 +89,12 @@ const SINCE_DDE96B7D: &[&str] = &[
     "mkdir -p zones/Made; cp /usr/share/zoneinfo/UTC zones/Made/Up
      TZDIR=$PWD/zones tenure once --label ann --cron @yearly --tz Made/Up k -- true
      tenure status --json k",
-];
-
-const SINCE_A829BDD8: &[&str] = &[
     "tenure acquire --ttl 1m --prefix p: --json k",
     "tenure status --json hash",
     "once() { tenure once --report 1 --label ann \"$@\" k -- printenv TENURE_PERIOD; }
      export CRON_TZ=UTC
      once --cron @yearly; once --cron @yearly --cron '0 0 1 7 *' --was @yearly
      tenure status --json k",
-];
-
-const SINCE_4E649D77: &[&str] = &[
     "tenure run --shell bash -c 'echo ${BASH_VERSION:+bash}' k",
     // The help does not list these spellings of flock.
     "for flag in --nb --nonblock --nonblocking '--timeout 0.05'; do
@@ -128,11 +107,7 @@ const SINCE_4E649D77: &[&str] = &[
     "for key in k hash foreign; do tenure retire $key; echo $?; done; tenure retire --server $NOWHERE k",
     "export TENURE_SERVERS=$THREE; tenure ping --wait-all 1m --json",
     "export TENURE_SERVERS=$THREE,$NOWHERE; tenure ping --wait-all 0 --json",
-];
-
-const SINCE_01336F27: &[&str] = &["tenure elect --value v k -- tenure status --json k"];
-
-const SINCE_74934F87: &[&str] = &[
+    "tenure elect --value v k -- tenure status --json k",
     // The worker prints only if the stop has spared it.
     r#"mkfifo ready finish
      echo 'trap "echo >&3; wait; exit 3" TERM; exec 3<>finish
@@ -143,50 +118,24 @@ const SINCE_74934F87: &[&str] = &[
      stop tenure once --single-child --period p
      stop env TENURE_SINGLE_CHILD=true tenure run
      printf '[run]\nsingle-child = true' >settings; stop env TENURE_CONFIG=settings tenure run"#,
+    "tenure once --report 1 --label ann --period p k -- ./missing",
 ];
 
-const SINCE_87965C7B: &[&str] = &["tenure once --report 1 --label ann --period p k -- ./missing"];
-
-fn scripts(release: &Release) -> Vec<&'static str> {
-    let mut scripts = FOR_ALL.to_vec();
-    scripts.extend(if release.is_at_least("cb1315d") { SINCE_CB1315D } else { ONLY_FOR_7F74CE7 });
-    if release.is_at_least("dde96b7d") {
-        scripts.extend(SINCE_DDE96B7D);
-    }
-    if release.is_at_least("a829bdd8") {
-        scripts.extend(SINCE_A829BDD8);
-    }
-    if release.is_at_least("4e649d77") {
-        scripts.extend(SINCE_4E649D77);
-    }
-    if release.is_at_least("01336f27") {
-        scripts.extend(SINCE_01336F27);
-    }
-    if release.is_at_least("74934f87") {
-        scripts.extend(SINCE_74934F87);
-    }
-    if release.is_at_least("87965c7b") {
-        scripts.extend(SINCE_87965C7B);
-    }
-    scripts
-}
-
 pub(super) fn are_the_same(versions: &Versions) {
-    let release = versions.release;
     let mut faults = Vec::new();
     let mut codes = BTreeSet::new();
     let mut printed = String::new();
-    for script in scripts(release) {
+    for script in SCRIPTS {
         let [old, today] = [&versions.old, &versions.today].map(|tool| run(versions, tool, script));
         faults.extend(difference(&old, &today).map(|fault| format!("{old}\n{today}\n{fault}")));
         codes.extend(old.code);
         printed += &old.stdout;
     }
     // The scripts must reach everything that the release documents.
-    for code in documented_codes(versions).difference(&codes) {
+    for code in documented_codes().difference(&codes) {
         faults.push(format!("no script makes the release exit with {code}"));
     }
-    for member in documented_members(release) {
+    for member in documented_members() {
         if !printed.contains(&format!("\"{member}\":")) {
             faults.push(format!("no script makes the release print {member}"));
         }
@@ -212,23 +161,19 @@ fn run(versions: &Versions, tool: &Tool, script: &str) -> Ran {
     Ran::of(&mut shell)
 }
 
-/// The exit codes in the release's help, or in its manual page if the help leaves them to that.
-fn documented_codes(versions: &Versions) -> BTreeSet<i32> {
-    let first_numbers = |text: &str| -> BTreeSet<i32> {
-        text.lines().filter_map(|line| line.split_whitespace().next()?.parse().ok()).collect()
-    };
-    let mut codes = first_numbers(&versions.old.run("", "--help").code(0).stdout);
-    if codes.is_empty() {
-        let page = versions.release.source().join("docs/man/tenure.1");
-        codes = first_numbers(&fs::read_to_string(page).expect("read the manual page"));
-    }
+/// The exit codes in the release's manual page.
+fn documented_codes() -> BTreeSet<i32> {
+    let page = last::source().join("docs/man/tenure.1");
+    let page = fs::read_to_string(page).expect("read the manual page");
+    let first_words = page.lines().filter_map(|line| line.split_whitespace().next());
+    let codes: BTreeSet<_> = first_words.filter_map(|word| word.parse().ok()).collect();
     assert!(!codes.is_empty(), "the release documents no exit code");
     codes
 }
 
-/// The first column of the tables in the release's page on JSON, if it has one.
-fn documented_members(release: &Release) -> Vec<String> {
-    let page = fs::read_to_string(release.source().join("docs/json.md")).unwrap_or_default();
+/// The first column of the tables in the release's page on JSON.
+fn documented_members() -> Vec<String> {
+    let page = fs::read_to_string(last::source().join("docs/json.md")).expect("read the page");
     let members = page.lines().filter_map(|line| line.strip_prefix("| `")?.split('`').next());
     members.map(str::to_owned).collect()
 }

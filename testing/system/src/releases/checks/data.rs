@@ -57,7 +57,7 @@ pub(super) struct Written<'a> {
     address: &'a str,
     /// What `acquire --json` printed for each held lock.
     held: Vec<(&'static str, Value)>,
-    /// The same for each of [`SHARES`]; none if the release or the place has no shares.
+    /// The same for each of [`SHARES`]; none at a quorum.
     shares: Vec<Value>,
     /// The fencing token of the lock [`RELEASED`].
     last_fencing_token: Value,
@@ -81,17 +81,13 @@ impl<'a> Written<'a> {
         let held = [KEY, "{tag}:1", "größe"].map(|key| (key, acquire(key).code(0).json()));
         let released = acquire(RELEASED).code(0).json();
         old.run(address, &format!("release --token {} {RELEASED}", token(&released))).code(0);
-        if versions.release.has_once_and_init() {
-            old.run(address, "once --every 366d --label bob succeeded -- true").code(0);
-            old.run(address, "once --period v1 --label bob failed -- false").code(1);
-        }
-        if versions.release.has_calendars() {
-            old.run(address, &format!("once --label bob {SCHEDULED} -- true")).code(0);
-        }
+        old.run(address, "once --every 366d --label bob succeeded -- true").code(0);
+        old.run(address, "once --period v1 --label bob failed -- false").code(1);
+        old.run(address, &format!("once --label bob {SCHEDULED} -- true")).code(0);
         // A quorum has neither shares nor a queue.
         let is_quorum = address.contains(',');
         let mut shares = Vec::new();
-        if versions.release.has_shares() && !is_quorum {
+        if !is_quorum {
             for (key, options) in SHARES {
                 let arguments = format!("acquire {options} --ttl 1h --label ann --json {key}");
                 shares.push(old.run(address, &arguments).code(0).json());
@@ -125,18 +121,14 @@ impl<'a> Written<'a> {
         let released = status(RELEASED);
         assert_eq!(released["held"], false, "{released}");
         assert_eq!(released["last_fence"], self.last_fencing_token, "{released}");
-        if self.versions.release.has_once_and_init() {
-            for state in ["succeeded", "failed"] {
-                let run = &status(state)["last_run"];
-                assert!(run["state"] == state && run["holder"] == "bob", "{run}");
-            }
+        for state in ["succeeded", "failed"] {
+            let run = &status(state)["last_run"];
+            assert!(run["state"] == state && run["holder"] == "bob", "{run}");
         }
-        if self.versions.release.has_calendars() {
-            let job = status("scheduled");
-            assert_eq!(job["last_run"]["state"], "succeeded", "{job}");
-            assert_eq!(job["schedule"]["cron"], "@yearly", "{job}");
-            assert_eq!(job["schedule"]["tz"], "UTC", "{job}");
-        }
+        let job = status("scheduled");
+        assert_eq!(job["last_run"]["state"], "succeeded", "{job}");
+        assert_eq!(job["schedule"]["cron"], "@yearly", "{job}");
+        assert_eq!(job["schedule"]["tz"], "UTC", "{job}");
         if !self.shares.is_empty() {
             assert_one_share(&status("permits"), 2, Some(3));
             assert_one_share(&status("readers"), 1, None);
@@ -155,14 +147,10 @@ impl<'a> Written<'a> {
             let next = run(&format!("acquire --ttl 1m --json {key}")).code(0).json();
             assert!(next["fence"].as_u64() > acquired["fence"].as_u64(), "{next} after {acquired}");
         }
-        if self.versions.release.has_once_and_init() {
-            run("once --every 366d succeeded -- false").code(0);
-            run("once --period v1 failed -- true").code(75);
-        }
-        if self.versions.release.has_calendars() {
-            run(&format!("once {SCHEDULED} -- false")).code(0);
-            run("once --cron @monthly --tz UTC scheduled -- true").code(78);
-        }
+        run("once --every 366d succeeded -- false").code(0);
+        run("once --period v1 failed -- true").code(75);
+        run(&format!("once {SCHEDULED} -- false")).code(0);
+        run("once --cron @monthly --tz UTC scheduled -- true").code(78);
         for ((key, options), acquired) in SHARES.iter().zip(&self.shares) {
             let token = token(acquired);
             run(&format!("run -n {key} -- true")).code(75);

@@ -11,9 +11,7 @@ pub(super) fn jobs_take_turns(versions: &Versions) {
     take_turns_at(versions, &frozen_server(ServerKind::Redis70).url());
     let (_quorum, url) = versions.quorum();
     take_turns_at(versions, &url);
-    if versions.release.shares_store() {
-        take_turns_at(versions, &Deployment::start(Setup::Store).url());
-    }
+    take_turns_at(versions, &Deployment::start(Setup::Store).url());
 }
 
 fn take_turns_at(versions: &Versions, url: &str) {
@@ -45,7 +43,7 @@ pub(super) fn assert_refusals(versions: &Versions, jobs: &Jobs) {
 
 const TURNS: usize = 10;
 
-/// Runs short jobs. It does not wait in the queue, which not every release shares.
+/// Runs short jobs. It does not wait in the queue, so that the attempts of both versions race.
 fn contend(tool: &Tool, jobs: &Jobs, url: &str) {
     let label = tool.to_string();
     for _ in 0..TURNS {

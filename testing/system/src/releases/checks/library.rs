@@ -6,12 +6,13 @@ use std::path::Path;
 
 use tenure_testkit::workspace_dir;
 
+use crate::releases::last;
 use crate::releases::package::{described, features};
 use crate::releases::versions::Versions;
 
-pub(super) fn features_remain(versions: &Versions) {
+pub(super) fn features_remain(_: &Versions) {
     for name in ["tenure", "tenure-cli"] {
-        let old = described(&versions.release.source(), name);
+        let old = described(&last::source(), name);
         let today = described(workspace_dir(), name);
         for (feature, enabled) in features(&old) {
             let enables = today["features"][feature].as_array();
@@ -22,19 +23,17 @@ pub(super) fn features_remain(versions: &Versions) {
 }
 
 /// Compares the names in the sources. The tests of the library show that it emits each of its own.
-pub(super) fn metrics_and_events_remain(versions: &Versions) {
-    let old = metrics_and_events(&versions.release.source());
+pub(super) fn metrics_and_events_remain(_: &Versions) {
+    let old = metrics_and_events(&last::source());
     assert!(old.contains("tenure_lost_total") && old.contains("tenure.node.restarted"), "{old:?}");
     let today = metrics_and_events(workspace_dir());
-    let gone = old.difference(&today);
-    let gone: Vec<_> =
-        gone.filter(|name| !versions.release.withdrawn.contains(&&***name)).collect();
+    let gone: Vec<_> = old.difference(&today).collect();
     assert!(gone.is_empty(), "the library no longer emits {gone:?}");
 }
 
 /// The same for the gauges of `tenure dashboard`, which users' alerts read.
-pub(super) fn gauges_remain(versions: &Versions) {
-    let old = gauges(&versions.release.source());
+pub(super) fn gauges_remain(_: &Versions) {
+    let old = gauges(&last::source());
     assert!(old.contains("tenure_dashboard_up"), "{old:?}");
     let today = gauges(workspace_dir());
     let gone: Vec<_> = old.difference(&today).collect();
@@ -43,9 +42,8 @@ pub(super) fn gauges_remain(versions: &Versions) {
 
 fn gauges(root: &Path) -> BTreeSet<String> {
     let dashboard = root.join("crates/cli/src/dashboard");
-    let mut source = fs::read_to_string(dashboard.join("metrics.rs")).expect("read the gauges");
-    // Releases before 0.1.3 lack this file.
-    source += &fs::read_to_string(dashboard.join("metrics_by_key.rs")).unwrap_or_default();
+    let read = |file| fs::read_to_string(dashboard.join(file)).expect("read the gauges");
+    let source = read("metrics.rs") + &read("metrics_by_key.rs");
     source.split('"').filter(|text| text.starts_with("tenure_")).map(str::to_owned).collect()
 }
 

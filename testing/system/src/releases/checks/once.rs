@@ -9,13 +9,10 @@ use crate::releases::versions::{Versions, frozen_server, quorum_opened_by};
 
 pub(super) fn a_job_runs_once(versions: &Versions) {
     for [first, second] in versions.both_ways() {
-        for place in &places(versions, first) {
+        for place in &places(first) {
             // The longest period, whose end a check hardly ever meets.
-            for period in ["--every 366d", "--period success"] {
+            for period in ["--every 366d", "--period success", "--cron @yearly --tz UTC"] {
                 a_success_is_not_repeated(first, second, place, period);
-            }
-            if versions.release.has_calendars() {
-                a_success_is_not_repeated(first, second, place, "--cron @yearly --tz UTC");
             }
             a_failure_is_repeated_on_request(first, second, place);
             one_of_many_runs(versions, place);
@@ -23,30 +20,8 @@ pub(super) fn a_job_runs_once(versions: &Versions) {
     }
 }
 
-/// A release without calendars refuses a record that has one.
-pub(super) fn a_calendar_disturbs_no_release(versions: &Versions) {
-    let Versions { old: release, today, .. } = versions;
-    for place in &places(versions, today) {
-        let jobs = Jobs::at(&place.url());
-        let yearly = "once --ttl 1h --cron @yearly --tz UTC";
-        let job = jobs.start(today, yearly, "cron");
-        jobs.wait_for_begin("cron");
-        Ran::of(&mut jobs.command(release, "once --period x", "named")).code(75);
-        end(job);
-        let run = &release.status(&place.url(), KEY)["last_run"];
-        assert!(run["holder"] == "cron" && run["attempt"] == 1, "{run}");
-        Ran::of(&mut jobs.command(release, "once --period x", "named")).code(0);
-        Ran::of(&mut jobs.command(release, "once --every 366d", "every")).code(0);
-        Ran::of(&mut jobs.command(today, yearly, "cron again")).code(0);
-        assert_eq!(jobs.labels(), ["cron", "named", "every"]);
-    }
-    if versions.release.has_calendars() {
-        new_forms_repeat_no_run(versions);
-    }
-}
-
-/// `--force` from another zone, and a record with two expressions, beside a release.
-fn new_forms_repeat_no_run(versions: &Versions) {
+/// `--force` from another zone, and a record with two expressions for the same times.
+pub(super) fn other_spellings_repeat_no_run(versions: &Versions) {
     let Versions { old: release, today, .. } = versions;
     let place = frozen_server(ServerKind::Redis70);
     let jobs = Jobs::at(&place.url());
@@ -60,19 +35,13 @@ fn new_forms_repeat_no_run(versions: &Versions) {
     let two = "--cron @yearly --cron @annually --tz UTC";
     once(today, two, "the same schedule").code(0);
     once(today, &format!("{two} --force"), "two-lines").code(0);
-    // dde96b7d takes a record with two expressions for another schedule.
-    let code = if versions.release.is_at_least("a829bdd8") { 0 } else { 78 };
-    once(release, yearly, "after two lines").code(code);
+    once(release, yearly, "after two lines").code(0);
     assert_eq!(jobs.labels(), ["first", "forced", "two-lines"]);
 }
 
 /// The places that both versions share.
-fn places(versions: &Versions, opener: &Tool) -> Vec<Deployment> {
-    let mut places = vec![frozen_server(ServerKind::Redis70), quorum_opened_by(opener)];
-    if versions.release.shares_store() {
-        places.push(Deployment::start(Setup::Store));
-    }
-    places
+fn places(opener: &Tool) -> [Deployment; 3] {
+    [frozen_server(ServerKind::Redis70), quorum_opened_by(opener), Deployment::start(Setup::Store)]
 }
 
 fn a_success_is_not_repeated(first: &Tool, second: &Tool, place: &Deployment, period: &str) {

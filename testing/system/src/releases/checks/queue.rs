@@ -84,9 +84,7 @@ pub(super) fn order_at_a_server(versions: &Versions) {
     }
 }
 
-/// The scripts of the first two releases know no sharded channels.
 pub(super) fn order_at_a_cluster(versions: &Versions) {
-    // With one shard, at which every release can hold one lock.
     let server = Deployment::builder(Setup::Server).kind(ServerKind::Redis88);
     let place = frozen(server.each_server(Builder::cluster));
     assert_order(versions, &Jobs::at(&place.url()));

@@ -1,4 +1,4 @@
-//! A release's command queues as a writer between today's readers, even if it knows no shares.
+//! A release's command queues as a writer between today's readers.
 
 use tenure_testkit::{Deployment, ServerKind, Setup};
 

@@ -1,19 +1,19 @@
 //! Writes a line for each public item, which compiles only while the item is as it was.
 
 use std::cell::Cell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde_json::Value;
 
 use super::syntax::{Syntax, definition, in_angles, list, tagged, text};
 
 /// The lines for all items of the first crate, sorted. Each begins with the item's name in a
-/// comment. `frozen` has the lines of earlier releases.
-pub(super) fn lines(crates: &[Value; 2], frozen: &BTreeSet<String>) -> Vec<String> {
+/// comment.
+pub(super) fn lines(crates: &[Value; 2]) -> Vec<String> {
     let [library, _] = crates;
     let mut exports = Vec::new();
     collect_exports(crates, item(library, &library["root"]), "tenure", &mut exports);
-    let mut lines = restore_frozen_paths(&mut exports, frozen);
+    let mut lines = Vec::new();
     let paths =
         exports.iter().map(|one| (definition(one.krate, &one.item["id"]), one.path.clone()));
     let exported: BTreeMap<_, _> = paths.collect();
@@ -29,33 +29,6 @@ pub(super) fn lines(crates: &[Value; 2], frozen: &BTreeSet<String>) -> Vec<Strin
     }
     lines.sort();
     lines.dedup();
-    lines
-}
-
-/// Names each type that has moved into a submodule by its earlier path, or else all lines that
-/// mention it would be stored again. Returns a line for each, which equates the two paths.
-fn restore_frozen_paths(exports: &mut [Export<'_>], frozen: &BTreeSet<String>) -> Vec<String> {
-    let documented: BTreeSet<_> = exports.iter().map(|export| export.path.clone()).collect();
-    // Each type has lines for its traits.
-    let is_frozen_type = |path: &str| {
-        let start = format!("/* {}: ", path.trim_start_matches("tenure::"));
-        frozen.iter().any(|line| line.starts_with(&start))
-    };
-    let mut lines = Vec::new();
-    for export in exports {
-        let new = &export.path;
-        let (module, name) = new.rsplit_once("::").expect("a path in the crate");
-        let Some((parent, _)) = module.rsplit_once("::") else { continue };
-        let old = format!("{parent}::{name}");
-        if is_frozen_type(new) || !is_frozen_type(&old) || documented.contains(&old) {
-            continue;
-        }
-        let generics = in_angles(&Syntax::parameters(&tagged(&export.item["inner"]).1["generics"]));
-        let code = format!("fn f{generics}(x: {new}{generics}) -> {old}{generics} {{ x }}");
-        let label = new.trim_start_matches("tenure::");
-        lines.push(format!("/* {label} */ const _: () = {{ {code} }};"));
-        export.path = old;
-    }
     lines
 }
 
@@ -81,11 +54,10 @@ fn collect_exports<'a>(
             }
             ("use", import) => {
                 let (krate, item) = defined_at(crates, &definition(library, &import["id"]));
-                exports.push(Export {
-                    path: format!("{path}::{}", text(&import["name"])),
-                    krate,
-                    item,
-                });
+                if !is_hidden(item) {
+                    let path = format!("{path}::{}", text(&import["name"]));
+                    exports.push(Export { path, krate, item });
+                }
             }
             _ => {
                 let path = format!("{path}::{}", text(&member["name"]));
@@ -110,13 +82,14 @@ fn item<'a>(krate: &'a Value, id: &Value) -> &'a Value {
     &krate["index"][id.to_string()]
 }
 
-/// The items with these ids, without the hidden ones, which are no part of the API.
+/// The items with these ids, without those that the documentation hides or deprecates.
 fn public_items<'a>(krate: &'a Value, ids: &'a Value) -> impl Iterator<Item = &'a Value> {
     list(ids).iter().map(|id| item(krate, id)).filter(|item| !is_hidden(item))
 }
 
 fn is_hidden(item: &Value) -> bool {
-    list(&item["attrs"]).iter().any(|attribute| attribute["other"] == "#[doc(hidden)]")
+    let is_hiding = |attribute: &Value| attribute["other"] == "#[doc(hidden)]";
+    list(&item["attrs"]).iter().any(is_hiding) || !item["deprecation"].is_null()
 }
 
 fn is_exhaustive(item: &Value) -> bool {
@@ -130,8 +103,10 @@ fn pattern(path: &str, owner: &Value, shape: &Value) -> String {
     if is_unit { path.to_owned() } else { format!("{path} {{ .. }}") }
 }
 
-/// Auto traits and markers that only unstable Rust can name.
-const UNSTABLE_TRAITS: [&str; 4] = ["Freeze", "StructuralPartialEq", "TrivialClone", "UnsafeUnpin"];
+/// Auto traits and markers that only unstable Rust can name, and the two for `catch_unwind`, which
+/// follow from private fields.
+const SKIPPED_TRAITS: [&str; 6] =
+    ["Freeze", "StructuralPartialEq", "TrivialClone", "UnsafeUnpin", "RefUnwindSafe", "UnwindSafe"];
 
 /// Writes the lines of one export.
 struct ItemWriter<'a> {
@@ -296,7 +271,7 @@ impl ItemWriter<'_> {
     fn implementation(&mut self, block: &Value) {
         let defined = definition(self.syntax.krate, &block["trait"]["id"]);
         let name = defined.rsplit("::").next().unwrap_or_default();
-        if UNSTABLE_TRAITS.contains(&name) {
+        if SKIPPED_TRAITS.contains(&name) {
             return;
         }
         let mut associated = Vec::new();

@@ -1,0 +1,28 @@
+//! The last release. `docs/contributing/compatibility.md` says how to move on to the next one.
+
+use std::path::PathBuf;
+
+use tenure_testkit::workspace_dir;
+
+/// The commit of 0.1.8.
+pub(crate) const COMMIT: &str = "752952ba";
+
+/// Where its sources and its programs are kept between runs.
+pub(super) fn dir() -> PathBuf {
+    work_dir().join(COMMIT)
+}
+
+/// Its files, as `git archive` gives them.
+pub(super) fn source() -> PathBuf {
+    dir().join("source")
+}
+
+/// The directory of the programs that use each of its public names.
+pub(super) fn signatures() -> PathBuf {
+    workspace_dir().join("testing/system/signatures")
+}
+
+/// The directory of everything that this program builds.
+pub(super) fn work_dir() -> PathBuf {
+    workspace_dir().join("target/compat")
+}
