@@ -156,6 +156,13 @@ mod tests {
     }
 
     #[test]
+    fn a_fixture_affects_the_suites_that_read_stored_data() {
+        let affected = affected_by("testing/fixtures/752952ba/server.jsonl").join(" ");
+        let readers = "python:test go:test rust:library rust:command integration:go";
+        assert_eq!(affected, format!("check:tidy rust:xtask {readers}"));
+    }
+
+    #[test]
     fn a_file_that_no_suite_claims_affects_all() {
         for path in ["Cargo.lock", "xtask/src/main.rs", ".ci/run", "crates/new/src/lib.rs"] {
             assert_eq!(affected_by(path).len(), all(false).len(), "{path}");

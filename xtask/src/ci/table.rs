@@ -20,7 +20,7 @@ pub(super) const SUITES: &[Suite] = &[
     Suite { name: "check:tidy", tier: First, needs: &[], reads: &[MANUAL, FOR_CONTRIBUTORS], load: Busy, run: checks::tidy },
     Suite { name: "rust:xtask", tier: First, needs: &[], reads: &[], load: Builds, run: built::of_xtask },
     Suite { name: "go:fmt", tier: First, needs: &[], reads: &[GO, GO_TESTS, DRIVERS, STACKS], load: Busy, run: go::fmt },
-    Suite { name: "python:fmt", tier: First, needs: &[], reads: &[PYTHON, PYTHON_TESTS, DRIVERS, STACKS, TUTORIAL_SHOP], load: Busy, run: python::fmt },
+    Suite { name: "python:fmt", tier: First, needs: &[], reads: &[PYTHON, PYTHON_TESTS, CAPTURE, DRIVERS, STACKS, TUTORIAL_SHOP], load: Busy, run: python::fmt },
     Suite { name: "build:node", tier: First, needs: &[], reads: &[NODE], load: Busy, run: node::install_tools },
     Suite { name: "node:fmt", tier: First, needs: &["build:node"], reads: &[NODE_TESTS, DRIVERS, STACKS], load: Busy, run: node::fmt },
     Suite { name: "check:page", tier: First, needs: &[], reads: &[COMMAND], load: Busy, run: page::check },
@@ -49,17 +49,17 @@ pub(super) const SUITES: &[Suite] = &[
     Suite { name: "build:examples", tier: Build, needs: &[], reads: &[LIBRARY, TESTKIT, EXAMPLES, DRIVERS], load: Busy, run: deep::build_examples },
 
     // Tests in real time.
-    Suite { name: "python:test", tier: Ordinary, needs: FOR_PYTHON, reads: &[PYTHON_TESTS, pages::PYTHON], load: Waits, run: python::test },
-    Suite { name: "go:test", tier: Ordinary, needs: &["build:system", "build:go"], reads: &[GO_TESTS, CASES, pages::GO], load: Waits, run: go::test },
-    Suite { name: "rust:library", tier: Ordinary, needs: RUST, reads: &[LIBRARY_TESTS, CASES, pages::LIBRARY], load: Crowds, run: |it| built::run(Part::Library, it) },
+    Suite { name: "python:test", tier: Ordinary, needs: FOR_PYTHON, reads: &[PYTHON_TESTS, FIXTURES, pages::PYTHON], load: Waits, run: python::test },
+    Suite { name: "go:test", tier: Ordinary, needs: &["build:system", "build:go"], reads: &[GO_TESTS, CASES, FIXTURES, pages::GO], load: Waits, run: go::test },
+    Suite { name: "rust:library", tier: Ordinary, needs: RUST, reads: &[LIBRARY_TESTS, CASES, FIXTURES, pages::LIBRARY], load: Crowds, run: |it| built::run(Part::Library, it) },
     Suite { name: "rust:alone", tier: Ordinary, needs: RUST, reads: &[COMMAND, COMMAND_TESTS], load: Crowds, run: |it| built::run(Part::Alone, it) },
-    Suite { name: "rust:command", tier: Ordinary, needs: RUST, reads: &[COMMAND, COMMAND_TESTS, pages::COMMAND, MONITORING], load: Waits, run: |it| built::run(Part::Command, it) },
+    Suite { name: "rust:command", tier: Ordinary, needs: RUST, reads: &[COMMAND, COMMAND_TESTS, FIXTURES, pages::COMMAND, MONITORING], load: Waits, run: |it| built::run(Part::Command, it) },
     Suite { name: "rust:lua", tier: Ordinary, needs: RUST, reads: &[CORE_TESTS], load: Waits, run: |it| built::run(Part::Lua, it) },
     Suite { name: "compat:command", tier: Merge, needs: &["build:servers", "build:releases", "install:command", "build:go"], reads: &[SYSTEM, DRIVERS], load: Waits, run: system::compat },
     Suite { name: "node:test", tier: Ordinary, needs: FOR_NODE, reads: &[NODE_TESTS, pages::NODE], load: Waits, run: node::test },
     Suite { name: "clients", tier: Merge, needs: WITH_RELEASES, reads: &[SYSTEM, DRIVERS], load: Waits, run: system::clients },
     Suite { name: "rust:unit", tier: Ordinary, needs: RUST, reads: &[COMMAND, BRIDGE, DEMO, SYSTEM, CASES, SEEDS, pages::UNIT], load: Waits, run: |it| built::run(Part::Unit, it) },
-    Suite { name: "integration:go", tier: Merge, needs: FOR_GO_INTEGRATION, reads: &[GO_TESTS, MONITORING, pages::GO_INTEGRATION], load: Waits, run: go::test_integration },
+    Suite { name: "integration:go", tier: Merge, needs: FOR_GO_INTEGRATION, reads: &[GO_TESTS, FIXTURES, MONITORING, pages::GO_INTEGRATION], load: Waits, run: go::test_integration },
     Suite { name: "compat:python", tier: Merge, needs: FOR_PYTHON, reads: &[SIGNATURES], load: Waits, run: compat::python },
     Suite { name: "compat:go", tier: Merge, needs: &["build:system", "build:go"], reads: &[SIGNATURES], load: Busy, run: compat::go },
     Suite { name: "compat:node", tier: Merge, needs: FOR_NODE, reads: &[SIGNATURES], load: Waits, run: compat::node },
@@ -68,14 +68,14 @@ pub(super) const SUITES: &[Suite] = &[
     Suite { name: "check:clippy", tier: Ordinary, needs: &[], reads: ALL_RUST, load: Busy, run: checks::clippy },
     Suite { name: "go:lint", tier: Ordinary, needs: &["build:go"], reads: &[GO_TESTS, DRIVERS, STACKS], load: Busy, run: go::lint },
     Suite { name: "rust:doc", tier: Ordinary, needs: RUST, reads: &[pages::DOC_TESTS], load: Builds, run: built::doc_tests },
-    Suite { name: "python:lint", tier: Ordinary, needs: &["install:python"], reads: &[PYTHON_TESTS, DRIVERS, SIGNATURES, STACKS, TUTORIAL_SHOP], load: Busy, run: python::lint },
+    Suite { name: "python:lint", tier: Ordinary, needs: &["install:python"], reads: &[PYTHON_TESTS, CAPTURE, DRIVERS, SIGNATURES, STACKS, TUTORIAL_SHOP], load: Busy, run: python::lint },
     Suite { name: "node:lint", tier: Ordinary, needs: &["build:node"], reads: &[NODE_TESTS, DRIVERS, STACKS], load: Busy, run: node::lint },
     Suite { name: "compat:rust", tier: Merge, needs: &["build:system"], reads: &[SYSTEM, SIGNATURES], load: Busy, run: compat::rust },
     Suite { name: "check:deny", tier: Ordinary, needs: &[], reads: &[LIBRARY, COMMAND, BRIDGE, PYTHON, NODE, DEMO, TOOLS, &["deny.toml"]], load: Busy, run: dependencies::deny },
 
     // The release gate.
     Suite { name: "stacks", tier: Gate, needs: WITH_STACKS, reads: &[MANUAL], load: Waits, run: stacks::test },
-    Suite { name: "full:go", tier: Gate, needs: &["build:system", "build:go"], reads: &[GO_TESTS, CASES], load: Waits, run: go::test_with_recent_go_redis },
+    Suite { name: "full:go", tier: Gate, needs: &["build:system", "build:go"], reads: &[GO_TESTS, CASES, FIXTURES], load: Waits, run: go::test_with_recent_go_redis },
     Suite { name: "go:crowds", tier: Gate, needs: &["build:go"], reads: &[CASES], load: Waits, run: go::test_crowds },
     Suite { name: "rust:real", tier: Gate, needs: OPTIMIZED, reads: &[WORLD], load: Waits, run: |it| built::run(Part::Real, it) },
     Suite { name: "full:examples", tier: Gate, needs: &["build:databases", "build:system", "build:examples"], reads: &[], load: Waits, run: deep::examples },
@@ -100,9 +100,9 @@ pub(super) const SUITES: &[Suite] = &[
 
     // Other people's releases can fail these at any time.
     Suite { name: "newest:rust", tier: Weekly, needs: &[], reads: &[LIBRARY, COMMAND], load: Busy, run: newest::rust },
-    Suite { name: "newest:python", tier: Weekly, needs: FOR_PYTHON, reads: &[PYTHON_TESTS], load: Waits, run: newest::python },
+    Suite { name: "newest:python", tier: Weekly, needs: FOR_PYTHON, reads: &[PYTHON_TESTS, FIXTURES], load: Waits, run: newest::python },
     Suite { name: "newest:node", tier: Weekly, needs: FOR_NODE, reads: &[NODE_TESTS], load: Waits, run: newest::node },
-    Suite { name: "newest:go", tier: Weekly, needs: &["build:databases", "build:promtool", "build:system", "install:command"], reads: &[GO, GO_TESTS], load: Waits, run: newest::go },
+    Suite { name: "newest:go", tier: Weekly, needs: &["build:databases", "build:promtool", "build:system", "install:command"], reads: &[GO, GO_TESTS, FIXTURES], load: Waits, run: newest::go },
     Suite { name: "newest:stacks", tier: Weekly, needs: WITH_STACKS, reads: &[MANUAL], load: Waits, run: stacks::with_newest },
 ];
 
@@ -159,6 +159,9 @@ const PYTHON_TESTS: Paths = &["bindings/python/tests/", "mypy.ini", "ruff.toml"]
 const NODE_TESTS: Paths = &["bindings/node/test/"];
 const GO_TESTS: Paths = &["testing/go/", "examples/shop/"];
 const BENCH: Paths = &["testing/bench/"];
+const CAPTURE: Paths = &["testing/fixtures/capture.py"];
+const FIXTURES: Paths =
+    &["testing/fixtures/", "!testing/fixtures/README.md", "!testing/fixtures/capture.py"];
 const CASES: Paths = &[
     "testing/jobs/",
     "testing/overload/",
@@ -205,6 +208,7 @@ const FOR_CONTRIBUTORS: Paths = &[
     "SECURITY.md",
     "docs/contributing/",
     "testing/drivers/README.md",
+    "testing/fixtures/README.md",
     "testing/stacks/README.md",
 ];
 
