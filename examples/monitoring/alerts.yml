@@ -4,7 +4,6 @@
 #
 # Refusals are normal in the classes cache and poller. In the classes cooldown, job and leader, long
 # holds and waits are normal too.
-# Clients before 0.1.2 have no tenure_granted_total, so their acquisitions stand in for it.
 groups:
   - name: tenure-clients
     rules:
@@ -26,7 +25,7 @@ groups:
         expr: |
           sum by (class) (rate(tenure_refused_total{reason="unavailable"}[2m])) > 0
           unless sum by (class) (rate(tenure_refused_total{reason="unavailable"}[2m]))
-            <= 0.05 * sum by (class) (rate(tenure_granted_total[2m]) or rate(tenure_acquired_total[2m]))
+            <= 0.05 * sum by (class) (rate(tenure_granted_total[2m]))
         for: 5m
         labels:
           severity: critical
@@ -36,7 +35,7 @@ groups:
         expr: |
           sum by (class) (rate(tenure_refused_total{class!~"cache|poller|cooldown|job|leader", reason="busy"}[2m])) > 1
           unless sum by (class) (rate(tenure_refused_total{reason="busy"}[2m]))
-            <= sum by (class) (rate(tenure_granted_total[2m]) or rate(tenure_acquired_total[2m]))
+            <= sum by (class) (rate(tenure_granted_total[2m]))
         for: 5m
         labels:
           severity: warning
@@ -46,7 +45,7 @@ groups:
       - alert: TenureLockNotGranted
         expr: |
           sum by (class, reason) (rate(tenure_refused_total{class!~"cooldown|job|leader"}[10m])) > 0
-          unless on (class) sum by (class) (rate(tenure_granted_total[10m]) or rate(tenure_acquired_total[10m])) > 0
+          unless on (class) sum by (class) (rate(tenure_granted_total[10m])) > 0
         for: 11m
         labels:
           severity: critical

@@ -9,7 +9,6 @@ use tenure::{
     Lease,
     error::{ErrorKind, GuardError},
     fence::Dialect,
-    guarded,
 };
 
 use crate::{call::Call, engine::Engine, failure::Failure, process::locked};
@@ -20,14 +19,14 @@ pub type Words = Vec<Vec<u8>>;
 /// A read or a commit that is ready to be sent.
 #[derive(Debug)]
 pub struct RedisCall {
-    call: Arc<guarded::RedisCall>,
+    call: Arc<tenure::RedisCall>,
     engine: Arc<Engine>,
 }
 
 impl RedisCall {
     pub(crate) fn prepare(
         engine: &Arc<Engine>,
-        call: impl Future<Output = Result<guarded::RedisCall, GuardError>> + Send + 'static,
+        call: impl Future<Output = Result<tenure::RedisCall, GuardError>> + Send + 'static,
     ) -> Call<Self> {
         let shared = Arc::clone(engine);
         Call::new(engine, async move { Ok(Self { call: Arc::new(call.await?), engine: shared }) })
@@ -74,7 +73,7 @@ impl RedisCall {
 /// The sequence of SQL statements that fences one transaction.
 #[derive(Debug)]
 pub struct SqlFence {
-    steps: Mutex<guarded::SqlFence>,
+    steps: Mutex<tenure::SqlFence>,
     /// Keeps the engine alive. Declared after the leases in `steps`, so that it is dropped later.
     _engine: Arc<Engine>,
 }
@@ -94,7 +93,7 @@ impl SqlFence {
                 return Err(Failure::invalid("dialect", why));
             }
         };
-        let steps = Mutex::new(guarded::SqlFence::new(leases, dialect)?);
+        let steps = Mutex::new(tenure::SqlFence::new(leases, dialect)?);
         Ok(Self { steps, _engine: Arc::clone(engine) })
     }
 

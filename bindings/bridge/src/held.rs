@@ -11,7 +11,7 @@ use futures_util::{
     future::{join_all, select_all},
 };
 use tenure::{
-    Lease, LockGuard, LockSetGuard, data::Reply, error::ErrorKind, guarded, job::PeriodRun,
+    Lease, LockGuard, LockSetGuard, data::Reply, error::ErrorKind, fence::Leases, job::PeriodRun,
 };
 
 use crate::{
@@ -109,33 +109,33 @@ impl Held {
 
     pub fn read(&self, command: Words) -> Result<Call<RedisCall>, Failure> {
         let leases = self.guarding_leases()?;
-        let call = async move { guarded::RedisCall::read(&leases, command).await };
+        let call = async move { tenure::RedisCall::read(&leases, command).await };
         Ok(RedisCall::prepare(&self.engine, call))
     }
 
     pub fn commit(&self, commands: Vec<Words>) -> Result<Call<RedisCall>, Failure> {
         let leases = self.guarding_leases()?;
-        let call = async move { guarded::RedisCall::commit(&leases, commands).await };
+        let call = async move { tenure::RedisCall::commit(&leases, commands).await };
         Ok(RedisCall::prepare(&self.engine, call))
     }
 
     /// Runs a guarded read over the engine's own connections.
     pub fn read_data(&self, command: Words) -> Result<Call<Reply>, Failure> {
-        let leases = guarded::Leases::new(&self.guarding_leases()?);
-        Ok(Call::new(&self.engine, async move { Ok(guarded::read_data(&leases, command).await?) }))
+        let leases = Leases::new(&self.guarding_leases()?);
+        Ok(Call::new(&self.engine, async move { Ok(tenure::read_data(&leases, command).await?) }))
     }
 
     /// Runs several guarded reads over the engine's own connections. The replies come as a list.
     pub fn read_all_data(&self, commands: Vec<Words>) -> Result<Call<Reply>, Failure> {
-        let leases = guarded::Leases::new(&self.guarding_leases()?);
-        let read = async move { Ok(guarded::read_all_data(&leases, commands).await?) };
+        let leases = Leases::new(&self.guarding_leases()?);
+        let read = async move { Ok(tenure::read_all_data(&leases, commands).await?) };
         Ok(Call::new(&self.engine, read))
     }
 
     /// Commits over the engine's own connections. Cancelling the call leaves its outcome unknown.
     pub fn commit_data(&self, commands: Vec<Words>) -> Result<Call<()>, Failure> {
-        let leases = guarded::Leases::new(&self.guarding_leases()?);
-        let commit = async move { Ok(guarded::commit_data(&leases, commands).await?) };
+        let leases = Leases::new(&self.guarding_leases()?);
+        let commit = async move { Ok(tenure::commit_data(&leases, commands).await?) };
         Ok(Call::new(&self.engine, commit))
     }
 

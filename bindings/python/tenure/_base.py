@@ -221,10 +221,6 @@ class RunHold(LockHold):
 
         def __bool__(self) -> Literal[True]: ...
 
-    else:
-        # Existing programs may call `__bool__` by name. This builtin runs no Python code.
-        __bool__ = staticmethod(True.__bool__)
-
     def _fail(self, code: int | None) -> _native.Call[None] | None:
         if code is not None:
             code = _arguments.whole("code", code, -(2**31), 2**31 - 1)

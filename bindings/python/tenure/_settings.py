@@ -143,13 +143,11 @@ class ClientBase(Shared):
                 "cannot pickle a client of memory:// or its locks: the copy would have a table of "
                 "its own, and exclude nobody; use a server, or local:"
             )
-        # Pickle the codec as a plain tuple, since a worker with an older version of tenure lacks
-        # the class `Codec`.
+        # The codec is a plain tuple, so that a pickle names no private class of it.
         return vars(self) | {"_native": addresses, "_codec": tuple(self._codec)}
 
     def __setstate__(self, state: dict[str, Any]) -> None:
-        # A pickle from tenure 0.1.1 has no login for sentinels.
-        vars(self).update({"_sentinel_login": None} | state)
+        vars(self).update(state)
         self._codec = Codec(*self._codec)
         self._open(state["_native"])
 

@@ -45,7 +45,7 @@ impl HolderLabel {
     }
 
     /// The percent-encoded label, as stored in a token.
-    // Hidden, but it stays public because the first version of tenure exported it.
+    // Public only for the other crates of this workspace.
     #[doc(hidden)]
     #[must_use]
     pub fn encoded(&self) -> &str {
@@ -142,7 +142,7 @@ impl Holder {
     /// Reads the holder from the value at a lock's key.
     ///
     /// A token of ours is 32 hex digits, `@`, and a label without spaces; anything else is foreign.
-    // Hidden, but it stays public because the first version of tenure exported it.
+    // Public only for the other crates of this workspace.
     #[doc(hidden)]
     #[must_use]
     pub fn from_value(value: &[u8]) -> Self {

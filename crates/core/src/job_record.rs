@@ -156,8 +156,7 @@ impl JobRecord {
     }
 
     /// Returns the record without its cron schedule, as it is kept under [`RecordName::last`].
-    /// Older clients, which have no cron schedules, read that key too, and would reject the extra
-    /// fields.
+    /// The wire format has the schedule only in the job's own record.
     #[must_use]
     pub fn without_calendar(&self) -> Self {
         Self { calendar: None, ..self.clone() }

@@ -97,7 +97,7 @@ impl LockKey {
     }
 
     /// The key of this lock's fencing counter, in the same Cluster slot if possible.
-    // Hidden, but it stays public because the first version of tenure exported it.
+    // Public only for the other crates of this workspace.
     #[doc(hidden)]
     #[must_use]
     pub fn fence(&self) -> Vec<u8> {
@@ -105,7 +105,7 @@ impl LockKey {
     }
 
     /// The key of this lock's wait queue, in the same Cluster slot if possible.
-    // Hidden, but it stays public because the first version of tenure exported it.
+    // Public only for the other crates of this workspace.
     #[doc(hidden)]
     #[must_use]
     pub fn queue(&self) -> Vec<u8> {
@@ -113,7 +113,7 @@ impl LockKey {
     }
 
     /// Whether the derived keys are in this key's Cluster slot.
-    // Hidden, but it stays public because the first version of tenure exported it.
+    // Public only for the other crates of this workspace.
     #[doc(hidden)]
     #[must_use]
     pub fn has_slot_mates(&self) -> bool {

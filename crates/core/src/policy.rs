@@ -56,7 +56,7 @@ impl Retention {
     /// Ten minutes. `lib/release.lua` has the same default.
     pub const DEFAULT: Self = Self(600_000);
 
-    /// One day: the retention in versions of tenure up to commit cb1315d.
+    /// One day: the retention of the fencing tokens in a store of layout 1.
     pub const DAY: Self = Self(86_400_000);
 
     /// The shortest retention.

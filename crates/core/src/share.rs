@@ -1,8 +1,8 @@
 //! Shares: leases on some permits of a lock, which several holders can have at once.
 //!
-//! A group of shares holds the lock's ordinary key, so it excludes writers, older versions of
-//! tenure and other libraries. A share's *terms* are its permits and its limit. They are a suffix
-//! of its lock token, by which every node recognises a share.
+//! A group of shares holds the lock's ordinary key, so it excludes writers and other libraries. A
+//! share's *terms* are its permits and its limit. They are a suffix of its lock token,
+//! by which every node recognises a share.
 
 /// The terms of a share: how many permits it takes, and how many may be in use in total while it is
 /// held.
@@ -67,7 +67,7 @@ impl Share {
 }
 
 /// The value at the key of a lock that a group of shares holds. It looks like a lock token, so that
-/// older versions of tenure queue behind it.
+/// writers queue behind it as behind any other holder.
 pub(crate) const SHARED: &str = "00000000000000000000000000000000@shared";
 
 #[cfg(test)]

@@ -33,7 +33,7 @@ pub struct Token {
 
 impl Token {
     /// Creates the token of a new attempt from 128 random bits.
-    // Hidden, but it stays public because the first version of tenure exported it.
+    // Public only for the other crates of this workspace.
     #[doc(hidden)]
     #[must_use]
     pub fn new(random: u128, label: &HolderLabel) -> Self {

@@ -129,7 +129,7 @@ func (w WriteRecord) Key() string { return w.Lock }
 func (WriteRecord) Script() *Script { return WriteRecordScript }
 
 func (w WriteRecord) Encode(bool) Call {
-	// The copy has no schedule, since older clients would refuse it.
+	// The wire format has the schedule only in the job's own record, and not in the copy.
 	last := w.Record
 	last.Schedule = nil
 	keys := []string{w.Lock, RecordKey(w.Lock, w.Name), RecordKey(w.Lock, "last")}

@@ -5,7 +5,6 @@ package monitoring
 
 import (
 	"fmt"
-	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -78,9 +77,7 @@ type pattern struct {
 	perHour int
 	// wait and hold replace the event's own durations, in seconds.
 	wait, hold float64
-	// isOld leaves out the counter that clients before 0.1.2 lack.
-	isOld  bool
-	alerts []string
+	alerts     []string
 }
 
 func sale(refused int) func(shop, string) {
@@ -98,7 +95,6 @@ var patterns = []pattern{
 	{name: "a hung holder at a cache", class: "cache", isHeld: true, event: shop.refuse, perHour: often, alerts: []string{"TenureLockNotGranted"}},
 	{name: "all sets refused", isHeld: true, event: shop.refuseSet, perHour: often, alerts: []string{"TenureLockNotGranted", "TenureLockOverloaded"}},
 	{name: "most calls refused", event: sale(3), perHour: often, alerts: []string{"TenureLockOverloaded"}},
-	{name: "most calls of an old client refused", event: sale(3), perHour: often, isOld: true, alerts: []string{"TenureLockOverloaded"}},
 	{name: "one loss", event: shop.lose, perHour: once, alerts: []string{"TenureLeaseLost"}},
 	{name: "failing renewals", event: shop.failRenewal, perHour: 600, alerts: []string{"TenureRenewalsFail"}},
 	{name: "an outage", event: shop.failCall, perHour: often, alerts: []string{"TenureLockNotGranted", "TenureLockUnavailable"}},
@@ -109,7 +105,6 @@ var patterns = []pattern{
 	{name: "holds of six minutes", event: sale(0), perHour: 10, hold: 360, alerts: []string{"TenureLongHold"}},
 
 	{name: "a busy lock", event: sale(1), perHour: often},
-	{name: "a busy lock of an old client", event: sale(1), perHour: often, isOld: true},
 	{name: "one refusal", isHeld: true, event: shop.refuse, perHour: once},
 	{name: "one failed call", event: shop.failCall, perHour: once},
 	{name: "a cron job on many hosts", event: sale(20), perHour: 60},
@@ -136,9 +131,6 @@ func (p pattern) input(t *testing.T) []object {
 	}
 	if p.hold > 0 {
 		after.prolong("hold", p.class, p.hold)
-	}
-	if p.isOld {
-		maps.DeleteFunc(after, func(series string, _ float64) bool { return strings.HasPrefix(series, "tenure_granted_total") })
 	}
 	return timeline(after, func(series string, minute int) string {
 		events := p.perHour * min(max(minute-15, 0), 45) / 60

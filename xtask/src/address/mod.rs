@@ -54,12 +54,8 @@ fn outdated(sources: &[SourceFile], repository: &Repository) -> Vec<SourceFile> 
 
 /// Whether a file is about the placeholders themselves.
 fn is_exempt(source: &SourceFile) -> bool {
-    const PATHS: [&str; 4] = [
-        "xtask/src/address/",
-        "xtask/src/stacks/installers.rs",
-        "docs/contributing/publishing.md",
-        "docs/contributing/early-releases.md",
-    ];
+    const PATHS: [&str; 3] =
+        ["xtask/src/address/", "xtask/src/stacks/installers.rs", "docs/contributing/publishing.md"];
     PATHS.iter().any(|path| source.path.starts_with(path))
 }
 

@@ -17,6 +17,8 @@ pub(super) fn dangling(sources: &[SourceFile]) -> Vec<Finding> {
         for (line, text) in quoted(source).into_iter().chain(drawn) {
             let what = match refers_to(text) {
                 Some(Reference::Path) if !known.has_path(&source.path, text) => "no such file",
+                // The changelog lists the names that a release has removed.
+                Some(Reference::Name) if source.path == "CHANGELOG.md" => continue,
                 Some(Reference::Name) if !known.has_name(text) => "no such name in the code",
                 _ => continue,
             };

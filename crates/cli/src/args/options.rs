@@ -259,7 +259,6 @@ pub(super) fn span(name: &'static str) -> Arg {
 pub(super) fn max_ttl() -> Arg {
     span("max-ttl")
         .help_heading(heading::SERVERS)
-        .alias("longest-ttl")
         .help("Longest TTL that any client takes this lock with (default: 30s)")
         .long_help(
             "Longest TTL that any client takes this lock with; in a quorum, a server that lost \

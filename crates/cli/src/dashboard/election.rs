@@ -4,10 +4,7 @@ use std::time::{Duration, Instant};
 
 use tenure::{FencingToken, Inspection};
 
-use crate::{
-    holder::is_cooling_down,
-    judgement::{Job, Judgement},
-};
+use crate::judgement::{Job, Judgement};
 
 /// The state of an election, as of the last sample in which its lock's state was known.
 #[derive(Clone, Copy, Debug)]
@@ -30,21 +27,14 @@ impl Election {
         if !judgement.is_known() {
             return before;
         }
-        let led = Self { has_leader: true, term: lock.last_number, last_led: now };
         if lock.has_leader {
-            return Some(led);
+            return Some(Self { has_leader: true, term: lock.last_number, last_led: now });
         }
         let before = before?;
         let retirement = judgement.job.as_ref().filter(|job| Job::is_retired(job));
         let retirement = retirement.and_then(|job| job.last_run.as_ref());
         if retirement.is_some_and(|run| Some(run.fencing_token) > before.term) {
             return None;
-        }
-        // In a known election, treat any holder as the leader, since candidates of tenure before
-        // 0.1.2 do not mark their lock token. The exception is a released lock that only waits out
-        // its minimum hold.
-        if lock.held.as_ref().is_some_and(|held| !is_cooling_down(&held.holder)) {
-            return Some(Self { term: before.term, ..led });
         }
         let is_remembered = now.saturating_duration_since(before.last_led) < MEMORY;
         is_remembered.then_some(Self { has_leader: false, ..before })

@@ -28,8 +28,8 @@ impl ReplicaHistory<'_> {
     /// had received as a replica when that id was written to the marker. Only a former replica has
     /// a receipt. No lock may use the key.
     ///
-    /// The receipt is not a field of the marker, since older versions of tenure treat a server as
-    /// closed if its marker has more than nine fields.
+    /// The receipt is not a field of the marker, since the wire format gives a marker at most nine
+    /// fields, and a client treats a server with any other marker as closed.
     pub const RECEIPT_KEY: &'static [u8] = RECEIPT_KEY.as_bytes();
 
     /// Whether the server has received no replication data since this marker was written. The

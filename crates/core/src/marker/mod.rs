@@ -47,8 +47,8 @@ pub struct Marker {
     pub replid: String,
     /// The server may grant locks with at most this span.
     pub allowed_ms: u64,
-    /// The longest span that an operator has declared. Older versions of tenure also raise it to
-    /// the span of each of their locks.
+    /// The longest span that an operator has declared. A marker that cb1315d wrote may have the
+    /// span of its longest lock instead.
     pub longest_ms: u64,
     /// The value of `longest_ms` when the marker was closed. The server stays closed at least this
     /// long, whatever a lock's span.

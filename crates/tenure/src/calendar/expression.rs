@@ -38,8 +38,8 @@ const RANGES: [(u8, u8); 5] = [(0, 59), (0, 23), (1, 31), (1, 12), (0, 6)];
 pub(super) type Day = (u32, u32, Weekday);
 
 pub(super) struct Expression {
-    /// The expression in plain crontab syntax, so that older versions of tenure can parse it from a
-    /// job's record.
+    /// The expression in plain crontab syntax, so that every client can parse it from a job's
+    /// record.
     text: String,
     cron: Cron,
     has_every_hour: bool,

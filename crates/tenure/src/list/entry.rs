@@ -44,11 +44,6 @@ pub struct ListedLock {
     pub unknown: Option<NodeErrors>,
 }
 
-// Programs written for earlier versions of tenure rely on these traits. The errors inside a
-// `ListedLock` are only read, so a panic cannot damage them.
-impl std::panic::UnwindSafe for ListedLock {}
-impl std::panic::RefUnwindSafe for ListedLock {}
-
 /// What a lock is used as, judged by its holders and its records.
 ///
 /// ```

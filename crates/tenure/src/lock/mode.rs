@@ -117,7 +117,7 @@ fn cut(label: &HolderLabel) -> HolderLabel {
 }
 
 /// The longest label of a share, in encoded bytes. The lock token also stores the share's permits
-/// and limit, and earlier versions of tenure can read at most 192 bytes for all three.
+/// and limit, and the wire format allows at most 192 bytes for all three.
 const MAX_SHARE_LABEL: usize = 176;
 
 #[cfg(test)]

@@ -187,7 +187,7 @@ macro_rules! contract {
                     a_loss_during_the_work_is_reported,
                     a_panic_in_the_work_releases,
                     work_does_not_begin_without_the_lock,
-                    try_run_returns_the_result_of_the_work,
+                    run_typed_returns_the_result_of_the_work,
                     run_fallible_tells_the_error_of_the_work_from_a_loss,
                     a_loss_during_fallible_work_is_reported,
                     fallible_work_does_not_begin_without_the_lock;

@@ -70,29 +70,29 @@ struct Receipt(u64);
 #[derive(Debug)]
 enum SaleError {
     SoldOut,
-    Lock(RunError<Receipt>),
+    Lock(WorkError),
 }
 
-impl From<RunError<Receipt>> for SaleError {
-    fn from(error: RunError<Receipt>) -> Self {
+impl From<WorkError> for SaleError {
+    fn from(error: WorkError) -> Self {
         Self::Lock(error)
     }
 }
 
-pub(super) fn try_run_returns_the_result_of_the_work(at: &Place) {
+pub(super) fn run_typed_returns_the_result_of_the_work(at: &Place) {
     let lock = at.client().lock(&at.key);
-    let sold: Result<_, SaleError> = lock.try_run(|lease| {
+    let sold: Result<_, SaleError> = lock.run_typed(|lease| {
         assert!(at.is_held());
         Ok(Receipt(lease.fencing_token().get()))
     });
     assert!(sold.is_ok_and(|receipt| receipt > Receipt(0)));
     assert!(!at.is_held());
-    let failed = lock.try_run(|_| Err(SaleError::SoldOut));
+    let failed: Result<Receipt, _> = lock.run_typed(|_| Err(SaleError::SoldOut));
     assert!(matches!(failed, Err(SaleError::SoldOut)));
     assert!(!at.is_held());
     // If the caller's error accepts every error, `?` works in the work for every error.
     let failed: Result<Receipt, Box<dyn Error + Send + Sync>> =
-        lock.try_run(|_| Ok(Receipt("no number".parse()?)));
+        lock.run_typed(|_| Ok(Receipt("no number".parse()?)));
     assert!(failed.is_err_and(|error| error.is::<std::num::ParseIntError>()));
     assert!(!at.is_held());
 }
@@ -100,17 +100,17 @@ pub(super) fn try_run_returns_the_result_of_the_work(at: &Place) {
 pub(super) fn a_loss_during_fallible_work_is_reported(at: &Place) {
     let lock = at.client().lock(&at.key);
     let lose = || at.client().lock(&at.key).force_release().unwrap();
-    let sold = lock.try_run(|_| {
+    let sold = lock.run_typed(|_| {
         lose();
         Ok(Receipt(42))
     });
-    let Err(SaleError::Lock(RunError::Lost { loss, output, .. })) = sold else {
+    let Err(SaleError::Lock(WorkError::Lock(RunError::Lost { loss, output, .. }))) = sold else {
         panic!("the loss is not reported")
     };
     assert_eq!((loss.key.as_bytes(), loss.reason), (at.key.as_bytes(), LossReason::Gone));
-    assert!(output.is_some_and(|receipt| receipt == Receipt(42)));
+    assert_eq!(output, Some(()), "the work has finished");
     // The error of the work takes precedence.
-    let failed = lock.try_run(|_| {
+    let failed: Result<Receipt, _> = lock.run_typed(|_| {
         lose();
         Err(SaleError::SoldOut)
     });
@@ -121,8 +121,10 @@ pub(super) fn a_loss_during_fallible_work_is_reported(at: &Place) {
 pub(super) fn fallible_work_does_not_begin_without_the_lock(at: &Place) {
     let guard = at.client().lock(&at.key).acquire().unwrap();
     let lock = at.client().lock(&at.key).with_options(patient().wait(Wait::Within(ms(0))));
-    let refused: Result<Receipt, SaleError> = lock.try_run(|_| panic!("the work began"));
-    let Err(SaleError::Lock(RunError::Acquire(error))) = refused else { panic!("acquired twice") };
+    let refused: Result<Receipt, SaleError> = lock.run_typed(|_| panic!("the work began"));
+    let Err(SaleError::Lock(WorkError::Lock(RunError::Acquire(error)))) = refused else {
+        panic!("acquired twice")
+    };
     assert!(matches!(error, AcquireError::TimedOut { .. }), "{error:?}");
     guard.release().unwrap();
 }

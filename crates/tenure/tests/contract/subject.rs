@@ -191,14 +191,13 @@ impl Lock {
     }
 
     /// Like [`Lock::run`], for work that can fail.
-    #[expect(deprecated, reason = "released programs call it")]
-    pub(crate) fn try_run<T, E: From<RunError<T>>>(
+    pub(crate) fn run_typed<T, E: From<WorkError>>(
         &self,
         work: impl FnOnce(Lease) -> Result<T, E>,
     ) -> Result<T, E> {
         match self {
-            Self::Async(lock) => block_on(lock.try_run(async |lease| work(lease))),
-            Self::Blocking(lock) => lock.try_run(work),
+            Self::Async(lock) => block_on(lock.run_typed(async |lease| work(lease))),
+            Self::Blocking(lock) => lock.run_typed(work),
         }
     }
 

@@ -8,7 +8,7 @@
 //! The ceiling is set a minute above the latest fencing token. A grant that would exceed it is
 //! rolled back, and repeated once a higher ceiling is synced. After a reboot, the first client
 //! checks the table of locks, and makes the old ceiling the floor of all new fencing tokens.
-//! SQLite's WAL mode would sync less, but version cb1315d of tenure refuses it.
+//! SQLite's WAL mode would sync less, but layout 2 is defined with a rollback journal.
 
 use std::{
     fs::{self, File},

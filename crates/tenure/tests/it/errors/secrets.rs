@@ -6,7 +6,7 @@ use tenure::{
     Client, LockOptions, blocking,
     error::{AcquireError, ConfigError, NodeErrorKind},
 };
-use tenure_testkit::{Server, ServerKind, Value, eventually, unique_key};
+use tenure_testkit::{Server, ServerKind, eventually, unique_key};
 
 use crate::{
     LIMIT,
@@ -140,31 +140,4 @@ fn a_bad_address_is_reported_without_its_password() {
         reported += 1;
     }
     assert!(reported >= 8, "only {reported} of them are bad");
-}
-
-/// Otherwise readers of the resource's table could release the lock.
-#[test]
-#[expect(deprecated, reason = "`FENCED_SET` must keep working")]
-fn a_fenced_resource_stores_no_token() {
-    use tenure::FENCED_SET;
-
-    let resource = Server::start(ServerKind::Redis70);
-    let secret = "00112233445566778899aabbccddeeff";
-    let write = |fencing_token: &str, token: &str| {
-        resource.cmd(&["EVAL", FENCED_SET, "2", "stock", "stock:fence", fencing_token, token, "99"])
-    };
-    let one = format!("{secret}@me");
-    let other = format!("{secret}@you");
-    for (fencing_token, token, set) in
-        [("7", &one, 1), ("7", &one, 1), ("7", &other, 0), ("6", &one, 0), ("8", &other, 1)]
-    {
-        assert_eq!(write(fencing_token, token), Value::Int(set), "{fencing_token} {token}");
-    }
-    let kept = format!("{:?}", resource.cmd(&["DUMP", "stock:fence"]));
-    let fields = format!("{:?}", resource.cmd(&["HGETALL", "stock:fence"]));
-    let secret_bytes = format!("{:?}", secret.as_bytes());
-    let secret_bytes = secret_bytes.trim_matches(['[', ']']);
-    for text in [kept, fields] {
-        assert!(!text.contains(secret) && !text.contains(secret_bytes), "{text}");
-    }
 }

@@ -1,5 +1,4 @@
 //! Losses: what real servers report and refuse, and the result of work.
 
-mod fenced;
 mod watched;
 mod work;

@@ -5,7 +5,7 @@ use std::error::Error;
 use tenure::{
     LockOptions,
     blocking::Client,
-    error::{ReleaseError, RunError},
+    error::{ReleaseError, RunError, WorkError},
 };
 use tenure_testkit::{Proxy, Server, ServerKind, eventually};
 
@@ -42,12 +42,11 @@ fn a_failed_release_does_not_hide_the_output_of_the_work() {
     eventually(LIMIT, "it is released after all", || !exists(&server, "k"));
 }
 
-/// The same for work that can fail: the error contains the output, and the error of the work takes
-/// precedence.
+/// The same for work that can fail: the error says that the work is done, and the work's own error
+/// takes precedence.
 #[test]
-#[expect(deprecated, reason = "released programs call it")]
-fn an_unconfirmed_release_keeps_what_fallible_work_returned() {
-    type Sold = Result<String, RunError<String>>;
+fn an_unconfirmed_release_does_not_hide_how_fallible_work_ended() {
+    type Sold = Result<String, WorkError>;
     let server = Server::start(ServerKind::Redis70);
     let proxy = Proxy::to(&server);
     let client = tenure::Client::connect(&proxy.url()).unwrap();
@@ -63,26 +62,26 @@ fn an_unconfirmed_release_keeps_what_fallible_work_returned() {
         proxy.cut();
         Ok("sold".to_owned())
     };
-    for run in [&|| smol::block_on(lock.try_run(async |lease| break_off(lease))), &|| {
-        blocking.try_run(break_off)
+    for run in [&|| smol::block_on(lock.run_typed(async |lease| break_off(lease))), &|| {
+        blocking.run_typed(break_off)
     }] as [&dyn Fn() -> Sold; 2]
     {
         let ended = run();
         let shown = format!("{ended:?}");
         assert!(shown.contains("the work is done") && !shown.contains("sold"), "{shown}");
-        let Err(RunError::Release { error: ReleaseError::Unconfirmed(_), output }) = ended else {
+        let Err(WorkError::Lock(RunError::Release { error, .. })) = ended else {
             panic!("{ended:?}");
         };
-        assert_eq!(output, "sold");
+        assert!(matches!(error, ReleaseError::Unconfirmed(_)), "{error:?}");
         is_released();
     }
     let fail = |lease| -> Result<String, Box<dyn Error>> {
         _ = break_off(lease);
         Err("the work's own error".into())
     };
-    for run in
-        [&|| smol::block_on(lock.try_run(async |lease| fail(lease))), &|| blocking.try_run(fail)]
-            as [&dyn Fn() -> Result<String, Box<dyn Error>>; 2]
+    for run in [&|| smol::block_on(lock.run_typed(async |lease| fail(lease))), &|| {
+        blocking.run_typed(fail)
+    }] as [&dyn Fn() -> Result<String, Box<dyn Error>>; 2]
     {
         assert_eq!(run().unwrap_err().to_string(), "the work's own error");
         is_released();

@@ -2,7 +2,7 @@
 
 use std::slice;
 
-use tenure::{Lease, error::GuardError, guarded::RedisCall};
+use tenure::{Lease, RedisCall, error::GuardError};
 use tenure_world::{Server, Value, World};
 
 use super::{hold, loss_of};
