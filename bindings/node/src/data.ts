@@ -22,7 +22,8 @@ type NodeBuffer = typeof globalThis extends {
  *
  * Calls go to the lock's current server, also after a restart or failover. They time out after the
  * TTL, or after 5 s if that is longer. A request and a reply may each have 32 MiB. Each call waits
- * for the guard's earlier commits. The release does not, so await your commits first.
+ * for the guard's earlier commits. So does the end of the hold, unless the work has failed, and it
+ * throws the error of a commit that nobody has awaited.
  * @example
  * const stock = await guard.data.read("GET", "stock:7");
  * if (stock === null) {
@@ -127,7 +128,11 @@ export class Data implements FullGuardData {
     return inThisRealm(this.#valueOf(outcome));
   }
 
-  async commit(commands: readonly RedisCommand[], ...surplus: unknown[]): Promise<void> {
+  commit(commands: readonly RedisCommand[], ...surplus: unknown[]): Promise<void> {
+    return this.#lease.commits.track(this.#commit(commands, surplus));
+  }
+
+  async #commit(commands: Commands, surplus: unknown[]): Promise<void> {
     const { held, dataPrefix } = this.#lease;
     const words = commandsOf(commands, dataPrefix);
     refuseSurplus(surplus);

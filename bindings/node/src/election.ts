@@ -109,6 +109,7 @@ export class Election {
       signal?.throwIfAborted();
       const value = await work(new Term(lease, this.#lock.key));
       refuseLazy(value);
+      await lease.commits.settle();
       ended = { status: "fulfilled", value };
     } catch (error) {
       const stop: unknown = lease.signal.reason;

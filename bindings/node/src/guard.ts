@@ -22,6 +22,9 @@ const dropped = new FinalizationRegistry((lease: Lease) => {
   );
 });
 
+/** Reads the private field of a guard. @internal */
+export let leaseOf: (guard: BaseGuard) => Lease;
+
 /** What the guards of a lock and of a set have in common. */
 export abstract class BaseGuard extends Holder {
   /** Releases at the end of `await using`. It does not throw a loss that was already thrown. */
@@ -38,7 +41,12 @@ export abstract class BaseGuard extends Holder {
   }
 
   static {
+    leaseOf = (guard) => guard.#lease;
     addDisposal(this.prototype, "asyncDispose", async function () {
+      // Do this outside the `try`, which would swallow a commit's `unavailable`.
+      if (this.#lease.commits.areUnsettled) {
+        await this.#lease.awaitCommits();
+      }
       try {
         await this.release();
       } catch (error) {
@@ -51,18 +59,31 @@ export abstract class BaseGuard extends Holder {
       }
     });
     addDisposal(this.prototype, "dispose", function () {
-      this.release().catch(() => undefined);
+      this.#releaseUnawaited().catch(() => undefined);
     });
   }
 
+  /** Like `release`, but leaves the failure of a commit to that commit's own promise. */
+  async #releaseUnawaited(): Promise<void> {
+    dropped.unregister(this);
+    if (this.#lease.commits.areUnsettled) {
+      await this.#lease.commits.ended();
+    }
+    await this.#lease.release();
+  }
+
   /**
-   * Releases the lock. A second call does nothing.
+   * Waits for the commits that have begun, and releases the lock. If one of them fails, it throws
+   * that error after the release. A second call does nothing.
    * @throws {TenureError} `lost` if the lease had ended before, or `unavailable` if the release is
    * not confirmed yet. tenure then repeats it.
    */
-  release(): Promise<void> {
+  async release(): Promise<void> {
     dropped.unregister(this);
-    return this.#lease.release();
+    if (this.#lease.commits.areUnsettled) {
+      await this.#lease.awaitCommits();
+    }
+    await this.#lease.release();
   }
 }
 

@@ -86,7 +86,8 @@ export abstract class Holder {
    * or if a command has failed after those before it; `unavailable` if the writes may have run.
    */
   commit(redis: RedisClient, commands: readonly RedisCommand[]): Promise<void> {
-    return this.#lease.reporting(commit(this.#lease.held, redis, commands));
+    const sending = this.#lease.reporting(commit(this.#lease.held, redis, commands));
+    return this.#lease.commits.track(sending);
   }
 
   /**
@@ -102,6 +103,7 @@ export abstract class Holder {
    * @example await guard.fence((s) => tx.$queryRawUnsafe(s), "postgresql");
    */
   fence(db: SqlConnection | RunSql, dialect?: SqlDialect): Promise<void> {
-    return this.#lease.reporting(fence(this.#lease.held, db, dialect));
+    const fencing = this.#lease.reporting(fence(this.#lease.held, db, dialect));
+    return this.#lease.commits.trackFence(fencing);
   }
 }

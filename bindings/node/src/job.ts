@@ -119,6 +119,7 @@ export async function doRun<T>(
   try {
     value = await work(new JobRun(lease, key, started));
     refuseLazy(value);
+    await lease.commits.settle();
   } catch (error) {
     const loss = lease.loss();
     // The work's error says more than a failure to record it.

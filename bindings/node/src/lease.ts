@@ -3,6 +3,7 @@
 
 import { AsyncResource } from "node:async_hooks";
 
+import { Commits } from "./commits.js";
 import { errorOf, type Failure, hasCode, type TenureError, valueOf } from "./errors.js";
 import type { Held, Key } from "./native.js";
 import { begin, outcomeOf } from "./thread.js";
@@ -16,6 +17,7 @@ const RELEASED: Failure = {
 
 export class Lease {
   readonly held: Held;
+  readonly commits = new Commits();
   /** The prefix for the keys that `guard.data` reads and writes. */
   readonly dataPrefix: Key | undefined;
   /**
@@ -151,6 +153,17 @@ export class Lease {
   interrupt(reason: unknown): void {
     if (!this.signal.aborted) {
       this.#abort?.(reason);
+    }
+  }
+
+  /** Waits for the commits that have begun. If one fails, releases the lease, and throws. */
+  async awaitCommits(): Promise<void> {
+    try {
+      await this.commits.settle();
+    } catch (error) {
+      // The commit's error says more than one of the release.
+      await this.release().catch(() => undefined);
+      throw error;
     }
   }
 

@@ -1,7 +1,7 @@
 import { abortSignal, callback, count, onlyOptions, text, wait } from "./arguments.js";
 import type { Callers } from "./callers.js";
 import { hasCode, invalid, wrongType } from "./errors.js";
-import { type BaseGuard, Guard, SetGuard } from "./guard.js";
+import { type BaseGuard, Guard, leaseOf, SetGuard } from "./guard.js";
 import type { Lease } from "./lease.js";
 import type * as native from "./native.js";
 import { type Inspection, inspectionOf } from "./records.js";
@@ -49,7 +49,8 @@ export abstract class BaseLock<G extends BaseGuard> {
   /**
    * Runs `work` under the lock, and releases the lock when its promise settles. A loss aborts
    * `guard.signal`; the work is still awaited. If the work fails, its error is thrown rather than
-   * that of the release.
+   * that of the release. Otherwise the release waits for the commits that have begun, and the call
+   * fails if one of them does.
    * @example await lock.run((guard) => ship(guard.fencingToken, guard.signal), { wait: 5_000 });
    * @throws {TenureError} `busy` after `wait`, or `lost` if the lease ended before the work did.
    */
@@ -57,6 +58,7 @@ export abstract class BaseLock<G extends BaseGuard> {
     callback("work", work);
     refuseLazy(work);
     const guard = await this.acquire(options);
+    const lease = leaseOf(guard);
     let result: Awaited<T>;
     try {
       // Check the lease again, since another caller's work may have blocked the event loop since
@@ -64,8 +66,11 @@ export abstract class BaseLock<G extends BaseGuard> {
       guard.ensureHeld();
       result = await work(guard);
       refuseLazy(result);
+      if (lease.commits.areUnsettled) {
+        await lease.commits.settle();
+      }
     } catch (error) {
-      const failure = await guard.release().catch((caught: unknown) => caught);
+      const failure = await lease.release().catch((caught: unknown) => caught);
       throw isAbortedBy(error, failure) ? failure : error;
     }
     try {

@@ -327,18 +327,6 @@ test("no call overtakes a commit that is not awaited, even a failing one", async
   await Promise.all(calls);
 });
 
-test("a commit that races the release is applied before it, or refused", async (t) => {
-  const { stock, guard, data } = await openShop(t);
-  await data.read("GET", stock);
-  const commits = Promise.allSettled([1, 2, 3].map(() => data.commit([["DECR", stock]])));
-  await guard.release();
-  const left = await server.get(stock);
-  const failed = (await commits).filter(({ status }) => status === "rejected");
-  assert.ok(failed.every(({ reason }) => reason.refused));
-  assert.equal(Number(left), 7 + failed.length);
-  assert.equal(await server.get(stock), left);
-});
-
 test("a commit whose reply is lost succeeds, and runs once", async (t) => {
   const proxy = await startProxy(t);
   const { stock, data } = await openShop(t, proxy.url);

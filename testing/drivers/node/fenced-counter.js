@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import { tenure } from "./packages.js";
 
-// A silent server delays the release by this time.
+// How long a worker itself waits for a silent server.
 const LIMIT = 400;
 
 /** Null if the read has failed. */
@@ -20,7 +20,7 @@ export async function commitFenced(guard, key, count) {
   await attempt(guard.data.commit(commands));
 }
 
-/** Null if the call fails or is late. A late call goes on, and so races the release. */
+/** Null if the call fails or is late. A late call goes on, and the release waits for a commit. */
 async function attempt(call) {
   try {
     return await Promise.race([call, sleep(LIMIT, null)]);

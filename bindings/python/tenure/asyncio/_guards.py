@@ -13,6 +13,7 @@ from .._arguments import Seconds
 from .._errors import Error, Lost, Refused
 from .._typing import Self
 from . import _data
+from ._commits import Commits, tracked
 from ._wait import wait
 from ._watch import LossWatch
 
@@ -81,12 +82,16 @@ class Data:
         replies = await self._guard._to_the_end(wait(call))
         return [codec.decoded(reply) for reply in replies] if decodes else replies
 
+    @tracked
     async def commit(self, commands: Iterable[Sequence[object]], /) -> None:
         """Runs writes, such as ``[("SET", key, 9)]``, in one step and at most once.
 
         With ``?replicas=N``, it returns once the replicas have them. If the outcome is unknown,
         also after a cancellation, all further calls raise `tenure.Unavailable`:
         release the lock, acquire it again, and read what is stored.
+
+        The end of the hold waits for a commit that another task has begun, and raises its error.
+        It raises `RuntimeError` for a commit that was neither awaited nor cancelled.
 
         Raises:
             Refused: The lease has ended, and nothing was written.
@@ -104,8 +109,11 @@ class _Block(_base.Hold, _native.AsyncBlock):
     _loop: asyncio.AbstractEventLoop | None = None
     _watch: LossWatch | None = None
     _cancels = True
-    _unawaited_fences = 0
     _was_refused = False
+
+    def __init__(self, *args: Any) -> None:
+        super().__init__(*args)
+        self._commits = Commits()
 
     def without_cancellation(self) -> Self:
         """Returns this guard, whose block a loss then does not cancel. Call it before the block.
@@ -168,7 +176,9 @@ class _Block(_base.Hold, _native.AsyncBlock):
             Invalid: As for `read`; or a command has failed, and only those before it have run.
             Unavailable: The writes may have been applied.
         """
-        return _data.Commit(self._held, redis, self._to_the_end)
+        return _data.Commit(
+            self._held, redis, lambda sending: self._commits.run(self._to_the_end(sending))
+        )
 
     def fence(
         self, db: object, model: object = None, /, *, dialect: str | None = None
@@ -197,12 +207,12 @@ class _Block(_base.Hold, _native.AsyncBlock):
             raise
         if rest is None:
             return _data.Done()
-        self._unawaited_fences += 1
+        self._commits.unawaited_fences += 1
 
         # The coroutine is named `fence`, since Python shows its name in the warning if it is never
         # awaited.
         async def fence() -> None:
-            self._unawaited_fences -= 1
+            self._commits.unawaited_fences -= 1
             await self._to_the_end(rest())
 
         return fence()
@@ -260,6 +270,26 @@ class _Block(_base.Hold, _native.AsyncBlock):
                     raise refusal
                 raise watch.loss from error
             return
+        if not _base._is_success(error):
+            self._commits.forget()
+            await self._end_hold(error)
+            return
+        await self._await_commits()
+        await self._end_hold(error)
+        # A task that the block has left behind may have begun its commit during the release.
+        self._commits.raise_unseen()
+
+    async def _await_commits(self) -> None:
+        """Waits for the commits that have begun. After a failure, ends the hold, and raises it."""
+        if not self._commits.are_unsettled():
+            return
+        try:
+            await self._commits.settle()
+        except (Exception, asyncio.CancelledError) as error:
+            await self._end_hold(error)
+            raise
+
+    async def _end_hold(self, error: BaseException | None) -> None:
         if isinstance(error, asyncio.CancelledError):
             # Tell the engine that the work was cancelled, as by a timeout. It takes holders that
             # run out of time as a sign that the lock is overloaded.
@@ -269,8 +299,6 @@ class _Block(_base.Hold, _native.AsyncBlock):
                 await wait(call)
         except Error as failure:
             self._judge(failure, error)
-        if error is None and self._unawaited_fences:
-            raise RuntimeError("guard.fence() was never awaited, so its transaction was not fenced")
 
 
 def _refusal_before(error: BaseException | None) -> Refused | None:
@@ -283,12 +311,16 @@ class _Releasable(_Block):
     async def release(self) -> None:
         """Releases the lock. A second call does nothing.
 
+        It first waits for the commits that have begun. If one fails, it releases, and raises that.
+
         Raises:
             Lost: The lease had ended before.
             Unavailable: The release is not confirmed yet. The engine repeats it.
         """
+        await self._await_commits()
         if call := self._held.release():
             await wait(call)
+        self._commits.raise_unseen()
 
 
 class Guard(_Releasable, _base.LockHold):
@@ -319,7 +351,11 @@ class Run(_Block, _base.RunHold):
     __module__ = "tenure.asyncio"
 
     async def succeed(self) -> None:
-        """Records that the job is done for this period, and releases the lock."""
+        """Records that the job is done for this period, and releases the lock.
+
+        It first waits for the commits that have begun. If one fails, so does the job.
+        """
+        await self._await_commits()
         if call := self._held.release():
             await wait(call)
 

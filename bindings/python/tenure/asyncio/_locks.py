@@ -187,6 +187,7 @@ class RwLock(_base.Keyed, _base.NoContextManager):
         """
         if not isinstance(guard, Guard):
             raise _arguments.wrong_type("guard", "a tenure.asyncio.Guard", guard)
+        await guard._await_commits()
 
         def reader_of(held: _native.Held) -> Guard:
             reader = Guard(held, self._key, self._codec)

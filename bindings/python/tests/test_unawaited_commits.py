@@ -1,0 +1,279 @@
+"""Commits and fences that the work of an asyncio guard does not await."""
+
+import asyncio
+import contextlib
+import inspect
+from unittest import mock
+
+import pytest
+import redis.asyncio
+
+import tenure
+import tenure.asyncio
+from support import OPTIONS, PATIENCE
+from support.waits import eventually
+
+ORDERS = range(5)
+TONIGHT = tenure.Period.named("tonight")
+
+# The value of a commit that the proxy keeps back.
+LATE = b"a late value"
+
+
+async def in_block(client, key, work):
+    async with client.lock(key).acquire() as guard:
+        await work(guard)
+
+
+async def before_release(client, key, work):
+    guard = await client.lock(key).acquire()
+    await work(guard)
+    await guard.release()
+
+
+async def before_downgrade(client, key, work):
+    lock = client.rw_lock(key)
+    guard = await lock.write().acquire()
+    await work(guard)
+    await (await lock.downgrade(guard)).release()
+
+
+async def in_decorator(client, key, work):
+    @client.locked(key)
+    async def locked():
+        await work(tenure.asyncio.current_guard())
+
+    await locked()
+
+
+async def in_multi_lock(client, key, work):
+    async with client.lock_all([key, f"{key}:other"]).acquire() as guard:
+        await work(guard)
+
+
+async def in_term(client, key, work):
+    async with client.election(key).campaign("us") as term:
+        await work(term)
+
+
+async def in_job(client, key, work):
+    async with await client.lock(key).once(TONIGHT) as run:
+        await work(run)
+
+
+async def before_succeed(client, key, work):
+    run = await client.lock(key).once(TONIGHT)
+    await work(run)
+    await run.succeed()
+
+
+async def in_batch(client, key, work):
+    async def serve(guard, _key, orders):
+        await work(guard)
+        return orders
+
+    try:
+        await tenure.asyncio.Batcher(client.lock, serve, wait=PATIENCE).submit(key, "id", 1)
+    except tenure.asyncio.BatchError as error:
+        raise error.__cause__ from None
+
+
+JOBS = [in_job, before_succeed]
+HOLDS = [in_block, before_release, before_downgrade, in_decorator, in_multi_lock, in_term, in_batch]
+each_hold = pytest.mark.parametrize("hold", [*HOLDS, *JOBS])
+
+
+@pytest.fixture
+def failing(server, key):
+    """Commands that fail on the server."""
+    server.set(f"{key}:text", "text")
+    return [("LPUSH", f"{key}:text", 1)]
+
+
+@pytest.fixture
+def spawn():
+    """Starts a task that nobody awaits."""
+    tasks = []
+    return lambda call: tasks.append(asyncio.ensure_future(call))
+
+
+def adding(key, order):
+    return [("SADD", f"{key}:orders", order)]
+
+
+@each_hold
+async def test_the_end_waits_for_commits_in_other_tasks(aio, server, key, spawn, hold):
+    async def work(guard):
+        for order in ORDERS:
+            spawn(asyncio.wait_for(guard.data.commit(adding(key, order)), PATIENCE))
+
+    await hold(aio, key, work)
+    assert server.scard(f"{key}:orders") == len(ORDERS)
+
+
+@each_hold
+async def test_a_commit_in_another_task_fails_its_hold(aio, server, key, failing, spawn, hold):
+    async def work(guard):
+        spawn(guard.data.commit(failing))
+
+    with pytest.raises(tenure.Invalid, match="command 1"):
+        await hold(aio, key, work)
+    assert server.is_clean(key)
+    if hold in JOBS:
+        assert (await aio.lock(key).last_run()).state == "failed"
+
+
+@each_hold
+async def test_a_commit_that_never_starts_fails_its_hold(aio, server, key, hold):
+    commits = []
+
+    async def work(guard):
+        commits.append(guard.data.commit(adding(key, 1)))
+
+    with pytest.raises(RuntimeError, match="never awaited"):
+        await hold(aio, key, work)
+    commits[0].close()
+    assert server.is_clean(key)
+    if hold in JOBS:
+        assert (await aio.lock(key).last_run()).state == "failed"
+
+
+@each_hold
+async def test_what_the_work_has_handled_or_cancelled_is_no_failure(aio, key, failing, hold):
+    async def handle(guard):
+        with pytest.raises(tenure.Invalid):
+            await guard.data.commit(failing)
+
+    async def work(guard):
+        await handle(guard)
+        await asyncio.create_task(handle(guard))
+        with pytest.raises(tenure.Invalid):
+            await asyncio.create_task(guard.data.commit(failing))
+        guard.data.commit(failing).close()
+        asyncio.create_task(guard.data.commit(failing)).cancel()
+        with pytest.raises(tenure.Invalid):
+            await asyncio.gather(*(guard.data.commit(failing) for _ in ORDERS))
+
+    await hold(aio, key, work)
+
+
+async def test_a_task_that_has_failed_unseen_fails_the_block(aio, key, failing):
+    async def work(guard):
+        await asyncio.wait([asyncio.create_task(guard.data.commit(failing))])
+
+    with pytest.raises(tenure.Invalid, match="command 1"):
+        await in_job(aio, key, work)
+    assert (await aio.lock(key).last_run()).state == "failed"
+
+
+async def test_a_gather_that_nobody_awaits_fails_the_block(aio, key, failing):
+    with pytest.raises(tenure.Invalid, match="command 1"):
+        async with aio.lock(key).acquire() as guard:
+            gathering = asyncio.gather(guard.data.commit(failing))
+    assert gathering.exception()
+
+
+@pytest.mark.parametrize("hold", [in_block, before_release])
+async def test_a_commit_that_fails_during_the_release_fails_its_hold(proxy, key, spawn, hold):
+    async def store(guard):
+        await guard.lost()
+        try:
+            await guard.data.commit(adding(key, 1))
+        finally:
+            proxy.resume()
+
+    async def work(guard):
+        proxy.pause()
+        spawn(store(guard))
+
+    async with tenure.asyncio.Client(proxy.url, **OPTIONS) as client:
+        with pytest.raises(tenure.Refused):
+            await hold(client, key, work)
+
+
+async def test_the_end_waits_for_the_later_commits_of_a_task(aio, server, key, url, spawn):
+    async def store_all(guard):
+        for order in ORDERS:
+            async with guard.commit(r) as writes:
+                writes.sadd(f"{key}:orders", order)
+
+    async with redis.asyncio.from_url(url) as r, aio.lock(key).acquire() as guard:
+        spawn(store_all(guard))
+        await asyncio.sleep(0)
+    assert server.scard(f"{key}:orders") == len(ORDERS)
+
+
+async def test_a_loop_that_commits_forever_does_not_keep_the_lock(aio, server, key):
+    async def count(guard):
+        with contextlib.suppress(tenure.Lost):
+            while True:
+                await guard.data.commit([("INCR", f"{key}:count")])
+
+    with pytest.raises(RuntimeError, match="keep coming"):
+        async with aio.lock(key).acquire() as guard:
+            counting = asyncio.create_task(count(guard))
+            await asyncio.sleep(0)
+    await counting
+    assert server.is_clean(key)
+
+
+@pytest.mark.parametrize("end", ["reply", "error", "cancellation"])
+async def test_the_wait_for_a_slow_commit(proxy, url, server, key, end):
+    commits = []
+
+    async def commit(guard):
+        async with guard.commit(r) as writes:
+            writes.set(f"{key}:value", LATE)
+
+    async def work(guard):
+        commits.append(asyncio.create_task(commit(guard)))
+        await eventually(lambda: LATE in proxy.requests)
+        has_returned.set()
+        if end == "error":
+            raise KeyError
+
+    has_returned = asyncio.Event()
+    proxy.pause(only_with=LATE)
+    async with (
+        redis.asyncio.from_url(proxy.url) as r,
+        tenure.asyncio.Client(url, **OPTIONS) as client,
+    ):
+        block = asyncio.create_task(in_block(client, key, work))
+        await has_returned.wait()
+        if end == "reply":
+            proxy.resume()
+        elif end == "cancellation":
+            block.cancel()
+        (outcome,) = await asyncio.gather(block, return_exceptions=True)
+        assert server.is_clean(key)
+        proxy.resume()
+        await asyncio.gather(*commits, return_exceptions=True)
+    expected = {"reply": type(None), "error": KeyError, "cancellation": asyncio.CancelledError}
+    assert type(outcome) is expected[end]
+    assert server.exists(f"{key}:value") == (end == "reply")
+
+
+@pytest.mark.parametrize("hold", [before_release, *JOBS])
+async def test_a_fence_that_never_starts_fails_its_hold(aio, key, hold):
+    class Connection:
+        """Passes for a connection of asyncpg."""
+
+        fetchrow = None
+
+    async def work(guard):
+        guard.fence(Connection()).close()
+
+    with pytest.raises(RuntimeError, match="was not fenced"):
+        await hold(aio, key, work)
+    if hold in JOBS:
+        assert (await aio.lock(key).last_run()).state == "failed"
+
+
+async def test_mocks_still_take_commit_for_a_coroutine_function(aio, key):
+    async with aio.lock(key).acquire() as guard:
+        assert inspect.iscoroutinefunction(guard.data.commit)
+        for autospec in [None, True]:
+            with mock.patch.object(tenure.asyncio.Data, "commit", autospec=autospec) as commit:
+                await guard.data.commit(adding(key, 1))
+            commit.assert_awaited_once()
+        await guard.data.commit(adding(key, 1))
