@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import functools
 import gc
 import inspect
 import re
@@ -17,7 +16,6 @@ from uuid import UUID
 from . import _arguments, _wrappers
 from ._arguments import Key
 from ._errors import Invalid
-from ._log import logger
 
 TaskKey: TypeAlias = Key | Callable[..., Key]
 
@@ -55,7 +53,7 @@ class KeyMaker:
                     f"key: the function has no parameter for {{{min(unknown)}}}; {_BRACES}"
                 )
             if field := _field_with_own_width(key):
-                _warn_of_width(key, field)
+                raise _own_width_error(field)
         self._check = _wrappers.insert_check(function) if self._names else None
 
     def key(self, args: tuple[object, ...], kwargs: dict[str, object]) -> Key:
@@ -193,14 +191,9 @@ def _field_with_own_width(template: str) -> str | None:
     return None
 
 
-# The cache makes this warn only once for each template. A warning is enough, since callers that use
-# the same faulty template still exclude each other.
-@functools.lru_cache
-def _warn_of_width(template: str, field: str) -> None:
-    logger.warning(
-        "locked: in the key %r, %s pads a value to its own width; for a hash tag, write {%s}, "
-        "but that renames the lock, so follow docs/migrating.md#renaming-a-lock",
-        template,
-        field,
-        field,
+def _own_width_error(field: str) -> Invalid:
+    return Invalid(
+        f'key: {field} pads a value to its own width, so 7 and "7" would get different locks; for '
+        f"a hash tag, write {{{field}}}, which renames the lock (docs/migrating.md#renaming-a-lock)"
+        "; to keep the lock's name, pass a function that returns the same key"
     )

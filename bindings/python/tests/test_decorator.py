@@ -190,19 +190,19 @@ def test_stable_keys_are_those_of_format(blocking, key):
 
 
 @pytest.mark.parametrize("field", ["order", "order.real"])
-def test_a_field_that_is_its_own_width_keeps_its_key_and_warns_once(blocking, key, caplog, field):
+def test_a_field_that_is_its_own_width_is_refused(blocking, aio, key, field):
     def key_of(template):
-        return blocking.locked(key + template)(lambda order: tenure.current_guard().key)(7)
+        return blocking.locked(template)(lambda order: tenure.current_guard().key)(7)
 
     mistaken = "{order:{" + field + "}}"
     doubled = "{" + mistaken + "}"
-    assert key_of(doubled) == key + "{order:7}"
-    assert key_of("{order.real:{order.denominator}}") == key + "7"
-    assert "width" not in caplog.text
-    assert [key_of(mistaken), key_of(mistaken)] == [key + "      7"] * 2
-    (warning,) = [message for message in caplog.messages if "width" in message]
-    assert doubled in warning
-    assert "renames the lock" in warning
+    for client, function in [(blocking, plain), (aio, coroutine)]:
+        with pytest.raises(tenure.Invalid, match=r"^key: .*own width.*function") as caught:
+            client.locked(key + mistaken)(function)
+        assert doubled in str(caught.value)
+    assert key_of(key + doubled) == key + "{order:7}"
+    assert key_of(key + "{order.real:{order.denominator}}") == key + "7"
+    assert key_of(lambda order: key + mistaken.format(order=order)) == key + "      7"
 
 
 async def test_only_the_own_busy_lock_skips_a_call(blocking, aio, rival, key):
