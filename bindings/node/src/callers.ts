@@ -3,16 +3,13 @@
 
 import { onAbort } from "./abort.js";
 import { errorOf, type Outcome, TenureError, valueOf } from "./errors.js";
-import { Lease } from "./lease.js";
-import type { Call, DueRun, Held, Key, SkippedRun } from "./native.js";
+import { type DataScope, Lease } from "./lease.js";
+import type { Call, DueRun, Held, SkippedRun } from "./native.js";
 import { begin, nextTurn } from "./thread.js";
 
 export class Callers {
-  /**
-   * The `keyPrefix` that `Client.fromRedis` has copied. Each lease applies it to the keys of
-   * `guard.data`.
-   */
-  dataPrefix: Key | undefined;
+  /** Each lease applies this to `guard.data`. */
+  dataScope: DataScope = {};
   /**
    * A strong reference to the client's listener, which `listenWeakly` does not keep alive. It is
    * stored here, since a program may drop the `Client` and keep only its locks.
@@ -105,7 +102,7 @@ export class Callers {
   }
 
   #track(held: Held): Lease {
-    const lease = new Lease(held, this.dataPrefix, this.#forget);
+    const lease = new Lease(held, this.dataScope, this.#forget);
     this.#leases.add(lease);
     return lease;
   }

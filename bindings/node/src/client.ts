@@ -117,7 +117,8 @@ export class Client {
   /**
    * Creates a client from an ioredis or node-redis client, or from the options of one. It copies
    * the servers, database, login, TLS settings and `keyPrefix`, but opens its own connections. It
-   * warns if it takes another database than a cluster client uses.
+   * warns if its locks are in another database than a cluster client uses. `guard.data` then fails
+   * with `invalid`, as it does with a `keyPrefix` that node-redis 4 or 5 ignores.
    * @param redis An array of them makes a quorum.
    * @param options They replace what `redis` says, even a setting that would be refused. A `prefix`
    * follows its `keyPrefix` in the keys of locks; those of `guard.data` get only the `keyPrefix`.
@@ -127,7 +128,7 @@ export class Client {
   static fromRedis(redis: object | readonly object[], options?: ClientOptions): Client {
     const copied = settingsOfRedis(redis, check.onlyOptions(options, OPTIONS));
     const client = new Client(copied.address, copied.options);
-    client.#callers.dataPrefix = copied.keyPrefix;
+    client.#callers.dataScope = copied.dataScope;
     for (const warning of copied.databaseWarnings) {
       process.emitWarning(warning, { code: "TENURE_DATABASE_DIFFERS" });
     }

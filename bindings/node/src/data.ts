@@ -2,7 +2,7 @@
 
 import { errorOf, invalid, type Outcome } from "./errors.js";
 import type { Lease } from "./lease.js";
-import type { Call } from "./native.js";
+import type { Call, Key } from "./native.js";
 import { commandsOf, prefixed, type RedisCommand, wordsOf } from "./redis-commands.js";
 import { outcomeOf } from "./thread.js";
 
@@ -103,8 +103,8 @@ export class Data implements FullGuardData {
   }
 
   async #read(command: RedisCommand, wantsBytes: boolean): Promise<unknown> {
-    const { held, dataPrefix } = this.#lease;
-    const words = prefixed(wordsOf("command", command), dataPrefix);
+    const { held } = this.#lease;
+    const words = prefixed(wordsOf("command", command), this.#keyPrefix());
     const outcome = await this.#afterCommits(held.readData(words, wantsBytes));
     return inThisRealm(this.#valueOf(outcome));
   }
@@ -122,8 +122,8 @@ export class Data implements FullGuardData {
 
   async #readAll(commands: Commands, surplus: unknown[], wantsBytes: boolean): Promise<unknown> {
     refuseSurplus(surplus);
-    const { held, dataPrefix } = this.#lease;
-    const words = commandsOf(commands, dataPrefix, '["GET", key]');
+    const { held } = this.#lease;
+    const words = commandsOf(commands, this.#keyPrefix(), '["GET", key]');
     const outcome = await this.#afterCommits(held.readAllData(words, wantsBytes));
     return inThisRealm(this.#valueOf(outcome));
   }
@@ -133,8 +133,8 @@ export class Data implements FullGuardData {
   }
 
   async #commit(commands: Commands, surplus: unknown[]): Promise<void> {
-    const { held, dataPrefix } = this.#lease;
-    const words = commandsOf(commands, dataPrefix);
+    const { held } = this.#lease;
+    const words = commandsOf(commands, this.#keyPrefix());
     refuseSurplus(surplus);
     const commit = this.#afterCommits(held.commitData(words));
     this.#lastCommit = commit;
@@ -143,6 +143,15 @@ export class Data implements FullGuardData {
       this.#lastCommit = undefined;
     }
     this.#valueOf(outcome);
+  }
+
+  /** Returns the prefix of the data's keys, or throws if the user's client sees other data. */
+  #keyPrefix(): Key | undefined {
+    const { keyPrefix, refusal } = this.#lease.dataScope;
+    if (refusal !== undefined) {
+      throw invalid("guard.data", refusal);
+    }
+    return keyPrefix;
   }
 
   /**

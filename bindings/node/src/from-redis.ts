@@ -7,6 +7,7 @@ import { ofIoredis, ofIoredisCluster } from "./from-redis/ioredis.js";
 import { ofNodeRedis, optionsOfDuplicate, optionsOfPool } from "./from-redis/node-redis.js";
 import type { RedisSettings } from "./from-redis/settings.js";
 import { commonTls } from "./from-redis/tls.js";
+import type { DataScope } from "./lease.js";
 
 const OF_IOREDIS = ["host", "port", "path", "sentinels", "db", "tls"];
 const OF_NODE_REDIS = [
@@ -20,10 +21,15 @@ const OF_NODE_REDIS = [
 
 const EXPECTED = "a client of ioredis or node-redis, or the options of one";
 
+const IGNORED_KEY_PREFIX =
+  "this version of node-redis ignores keyPrefix, but tenure applies it, so it would use other keys " +
+  "than that client; remove keyPrefix, put it at the start of fromRedis's `prefix` to keep the " +
+  "names of the locks, and move any data that is stored under it";
+
 interface Copied {
   address: string;
   options: Fields;
-  keyPrefix?: Buffer;
+  dataScope: DataScope;
   /** They show addresses, so emit them only once `new Client` has accepted those. */
   databaseWarnings: string[];
 }
@@ -48,24 +54,20 @@ export function settingsOfRedis(redis: unknown, own: Fields): Copied {
     }
   }
   throwRefusal(options);
+  const dataScope: DataScope = { refusal: databaseWarnings[0] };
   if (copiedPrefix === undefined) {
-    return { address, options, databaseWarnings };
+    return { address, options, dataScope, databaseWarnings };
   }
   const keyPrefix = Buffer.from(key("keyPrefix", copiedPrefix));
+  dataScope.keyPrefix = keyPrefix;
+  // The locks keep the prefix, since other processes may hold them under it.
   if (keyPrefix.length > 0 && all.some(ignoresKeyPrefix)) {
-    // Only warn, and still apply the prefix, since programs may already have locks and data under
-    // it.
-    process.emitWarning(
-      "this version of node-redis ignores keyPrefix, but tenure applies it, so guard.data uses " +
-        "other keys than that client; remove keyPrefix, put it at the start of fromRedis's " +
-        "`prefix` to keep the names of the locks, and move any data that is stored under it",
-      { code: "TENURE_KEY_PREFIX_IGNORED" },
-    );
+    dataScope.refusal ??= IGNORED_KEY_PREFIX;
   }
   if (own.prefix !== undefined) {
     options.prefix = Buffer.concat([keyPrefix, Buffer.from(key("prefix", own.prefix))]);
   }
-  return { address, options, keyPrefix, databaseWarnings };
+  return { address, options, dataScope, databaseWarnings };
 }
 
 /**

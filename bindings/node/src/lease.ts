@@ -15,11 +15,18 @@ const RELEASED: Failure = {
   isRefusal: false,
 };
 
+/** What `Client.fromRedis` has learnt about the data that the copied client sees. */
+export interface DataScope {
+  /** The prefix for the keys that `guard.data` reads and writes. */
+  keyPrefix?: Key | undefined;
+  /** Why `guard.data` is refused, if it would see other data than that client. */
+  refusal?: string | undefined;
+}
+
 export class Lease {
   readonly held: Held;
   readonly commits = new Commits();
-  /** The prefix for the keys that `guard.data` reads and writes. */
-  readonly dataPrefix: Key | undefined;
+  readonly dataScope: DataScope;
   /**
    * Whether the holder has been told of the loss, so that the guard's disposal need not throw it
    * again.
@@ -36,9 +43,9 @@ export class Lease {
   #stopWatching: (() => void) | undefined;
 
   /** `onEnd` is called at least once, when the holder no longer needs the client. */
-  constructor(held: Held, dataPrefix: Key | undefined, onEnd: (lease: Lease) => void) {
+  constructor(held: Held, dataScope: DataScope, onEnd: (lease: Lease) => void) {
     this.held = held;
-    this.dataPrefix = dataPrefix;
+    this.dataScope = dataScope;
     this.#onEnd = onEnd;
   }
 

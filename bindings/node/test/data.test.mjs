@@ -10,6 +10,7 @@ import { Redis } from "ioredis";
 import { createClient, createCluster } from "redis";
 import { Client } from "tenure";
 
+import { partsOf } from "./support/logins.mjs";
 import { run, scriptOf } from "./support/programs.mjs";
 import { startProxy } from "./support/proxy.mjs";
 import { addressOf, connect, OPTIONS, server, uniqueKey, url } from "./support/servers.mjs";
@@ -262,8 +263,9 @@ test("permits, quorums and memory:// have no data", async (t) => {
   await permit.run((guard) => assertAllFail(guard.data, stock, invalid(/permit holders/)));
 });
 
-test("a keyPrefix that node-redis ignores still applies, with one warning", async (t) => {
-  const { mock } = t.mock.method(process, "emitWarning", () => undefined);
+test("a keyPrefix that node-redis ignores keeps the locks, and refuses data", async (t) => {
+  const { host, port } = partsOf(addressOf("cluster"));
+  const stock = uniqueKey();
   const keyPrefix = "app:";
   function likeVersion5(options) {
     const redis = createClient(options);
@@ -273,25 +275,33 @@ test("a keyPrefix that node-redis ignores still applies, with one warning", asyn
   for (const redis of [
     createClient({ url, keyPrefix }),
     createClient({ url, keyPrefix }).withTypeMapping({}),
-    createCluster({ rootNodes: [{ url }], keyPrefix }),
+    createCluster({ rootNodes: [{ socket: { host, port } }], keyPrefix }),
     new Redis(url, { keyPrefix, lazyConnect: true }),
     { url, keyPrefix },
     likeVersion5({ url }),
     likeVersion5({ url, keyPrefix: "" }),
   ]) {
-    await Client.fromRedis(redis).close();
+    const copy = Client.fromRedis(redis, OPTIONS);
+    t.after(() => copy.close({ force: true }));
+    const lock = copy.lock(`{${stock}}:lock`);
+    assert.equal(await lock.run(({ data }) => data.read("GET", `{${stock}}`)), null);
   }
-  assert.equal(mock.callCount(), 0);
 
   const client = Client.fromRedis(likeVersion5({ url, keyPrefix }), OPTIONS);
   t.after(() => client.close({ force: true }));
-  const stock = uniqueKey();
-  await client.lock(uniqueKey()).run(({ data }) => data.commit([["SET", stock, 9]]));
-  assert.equal(await server.get(keyPrefix + stock), "9");
-  assert.equal(mock.callCount(), 1);
-  const [message, { code }] = mock.calls[0].arguments;
-  assert.match(message, /remove keyPrefix/);
-  assert.equal(code, "TENURE_KEY_PREFIX_IGNORED");
+  await client.lock(`${stock}:lock`).run(async ({ data }) => {
+    assert.ok(await server.holder(`${keyPrefix}${stock}:lock`));
+    await assertAllFail(data, stock, invalid(/^guard\.data: .*remove keyPrefix/));
+  });
+  assert.equal(await server.exists(stock, keyPrefix + stock), 0);
+
+  const mended = Client.fromRedis(likeVersion5({ url }), { ...OPTIONS, prefix: keyPrefix });
+  t.after(() => mended.close({ force: true }));
+  await mended.lock(`${stock}:lock`).run(async ({ data }) => {
+    assert.ok(await server.holder(`${keyPrefix}${stock}:lock`));
+    await data.commit([["SET", stock, 9]]);
+  });
+  assert.equal(await server.get(stock), "9");
 });
 
 for (const [name, open] of [

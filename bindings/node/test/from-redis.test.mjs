@@ -255,7 +255,7 @@ test("a cluster of either library", async (t) => {
   }
 });
 
-test("a cluster keeps its database, with a warning if its client selects another", async (t) => {
+test("a cluster keeps its database, and refuses data if its client selects another", async (t) => {
   const { mock } = t.mock.method(process, "emitWarning", () => {});
   const node = placeOf(cluster);
   const host = `${node.host}:${node.port}`;
@@ -282,11 +282,18 @@ test("a cluster keeps its database, with a warning if its client selects another
     for (const [message, { code }] of warnings) {
       assert.equal(code, "TENURE_DATABASE_DIFFERS");
       assert.match(message, new RegExp(`to database ${theirs}, but tenure uses database ${ours} `));
+      assert.ok(message.includes(` redis-cluster://${host}/${ours},`), message);
       assert.ok(message.includes(` redis-cluster://${host}/${theirs},`), message);
     }
     // The tests' cluster has only database 0.
     if (ours === 0) {
-      assert.ok(await client.ping());
+      const key = `{${uniqueKey()}}`;
+      const reading = client.lock(`${key}:lock`).run(({ data }) => data.read("GET", key));
+      if (theirs === 0) {
+        assert.equal(await reading, null);
+      } else {
+        await assert.rejects(reading, { code: "invalid", message: /^guard\.data: .*database 2/ });
+      }
     } else {
       await assert.rejects(client.ping(), /database/);
     }

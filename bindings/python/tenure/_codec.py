@@ -7,7 +7,6 @@ from typing import Any, NamedTuple
 
 from . import _arguments
 from ._errors import Invalid
-from ._log import logger
 
 
 class Codec(NamedTuple):
@@ -79,20 +78,17 @@ class Codec(NamedTuple):
         raise Invalid(f"{name}: each argument must be a str, bytes, an int or a float, not {found}")
 
 
-class WarningCodec(Codec):
-    """The codec for an address with ``decode_responses``.
+class ExplicitCodec(Codec):
+    """The codec for an address with ``decode_responses``, where each read must choose its type.
 
-    It warns once and still returns bytes, since programs may rely on them.
+    Neither default is safe: some programs compare the reply with text, and others with bytes.
     """
 
-    _has_warned = False
-
     def decodes(self, decode: bool | None) -> bool:
-        if decode is None and not self._has_warned:
-            self._has_warned = True
-            logger.warning(
-                "guard.data returns bytes, since decode_responses has no effect in an "
-                "address; pass decode=True to a read for text, or decode=False to keep the bytes"
+        if decode is None:
+            raise Invalid(
+                "decode: the address has decode_responses, which guard.data does not follow; "
+                "pass decode=True to this read for text, or decode=False for bytes"
             )
         return super().decodes(decode)
 

@@ -10,7 +10,7 @@ from urllib.parse import quote
 
 from . import _arguments, _credentials, _native, _redis_py
 from ._arguments import Key, Options, OptionsWithWait
-from ._codec import DEFAULT, Codec, WarningCodec
+from ._codec import DEFAULT, Codec, ExplicitCodec
 from ._credentials import Credentials
 from ._errors import Invalid
 from ._pickling import Shared
@@ -155,7 +155,7 @@ class ClientBase(Shared):
         login = self._sentinel_login
         self._native = _native.Client(addresses, self._prefix, self._credentials, login)
         if self._address_asks_for_text:
-            self._codec = WarningCodec()
+            self._codec = ExplicitCodec()
 
     def _lock(self, key: Key, options: Options) -> _native.Lock:
         settings = _arguments.lock_options(self._options, options)

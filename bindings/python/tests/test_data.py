@@ -211,33 +211,30 @@ def test_from_redis_keeps_the_encoding_of_the_data(copy_of, library, url, key, l
         assert guard.data.read_all([("GET", key)], decode=False) == ["票?".encode("gbk")]
 
 
-@pytest.mark.parametrize(
-    ("query", "warnings"),
-    [
-        ("decode_responses=True", 1),
-        ("db=0&decodeResponses=1", 1),
-        ("decode_responses=False", 0),
-        ("db=0", 0),
-    ],
-)
-def test_an_address_decodes_nothing_and_warns_once(connect, url, key, caplog, query, warnings):
-    lock = connect(f"{url}?{query}").lock(f"{key}:lock")
-    with lock.acquire() as guard:
+@pytest.mark.parametrize("query", ["decode_responses=True", "db=0&decodeResponses=1"])
+def test_an_address_that_asks_for_text_needs_decode(connect, url, key, lock_key, query):
+    with connect(f"{url}?{query}").lock(lock_key).acquire() as guard:
         guard.data.commit([("SET", key, "paid")])
         assert guard.data.read("GET", key, decode=True) == "paid"
-        assert guard.data.read("GET", key, decode=False) == b"paid"
-    assert "decode=True" not in caplog.text
-    for _ in range(2):
-        with lock.acquire() as guard:
-            assert guard.data.read("GET", key) == b"paid"
-    assert caplog.text.count("decode=True") == warnings
+        assert guard.data.read_all([("GET", key)], decode=False) == [b"paid"]
+        with pytest.raises(tenure.Invalid, match=r"^decode: .*decode=True"):
+            guard.data.read("GET", key)
+        with pytest.raises(tenure.Invalid, match=r"^decode: .*decode=True"):
+            guard.data.read_all([("GET", key)])
 
 
-def test_a_pickled_client_warns_of_its_address_too(url, key, lock_key, caplog):
+@pytest.mark.parametrize("query", ["decode_responses=False", "db=0"])
+def test_any_other_address_gives_bytes(connect, url, key, lock_key, query):
+    with connect(f"{url}?{query}").lock(lock_key).acquire() as guard:
+        guard.data.commit([("SET", key, "paid")])
+        assert guard.data.read("GET", key) == b"paid"
+
+
+def test_a_pickled_client_needs_decode_too(url, key, lock_key):
     pickled = pickle.dumps(tenure.Client(f"{url}?decode_responses=True", **OPTIONS))
     with pickle.loads(pickled) as client, client.lock(lock_key).acquire() as guard:
-        guard.data.read("GET", key)
-    assert "decode=True" in caplog.text
+        with pytest.raises(tenure.Invalid, match=r"^decode: "):
+            guard.data.read("GET", key)
 
 
 def test_a_custom_encoder_is_refused_only_for_data(copy_of, url, key, lock_key):

@@ -15,7 +15,10 @@ import { commonTls } from "./tls.js";
 export interface RedisSettings {
   address: string;
   options: Fields;
-  /** A warning, if the address has another database than the copied client selects. */
+  /**
+   * Set if the address has another database than the copied client selects. It is the warning about
+   * the locks, and the reason to refuse `guard.data`.
+   */
   databaseWarning?: string;
 }
 
@@ -94,8 +97,8 @@ export function ofServer(server: Connection, prefix: unknown): RedisSettings {
  * Returns the settings for a cluster. tenure uses one login and one TLS setting for all nodes, so
  * each is taken from the first node that has it.
  *
- * `selected` is the database that the copied client uses. If the nodes name another one, that only
- * causes a warning, since programs may already have locks and data there.
+ * `selected` is the database that the copied client uses. If the nodes name another one, the locks
+ * stay there, since other processes may hold them.
  */
 export function ofCluster(nodes: Connection[], prefix: unknown, selected: unknown): RedisSettings {
   const hosts = nodes.map((node) => hostAndPort(node, 6379));
@@ -109,11 +112,13 @@ export function ofCluster(nodes: Connection[], prefix: unknown, selected: unknow
   if (ours === theirs) {
     return copied;
   }
-  const address = copied.address.replace(/\?db=\d+$/, `/${theirs}`);
+  const addressWith = (db: number): string => copied.address.replace(/\?db=\d+$/, `/${db}`);
   const databaseWarning =
     `this cluster client is set to database ${theirs}, but tenure uses database ${ours} for its ` +
-    `locks and guard.data; to use database ${theirs}, give \`new Client\` the address ${address}, ` +
-    "on all hosts at once and while no lock is held (docs/node-reference.md#starting-from-your-client)";
+    `locks, so it refuses guard.data; to keep the locks and their data in database ${ours}, give ` +
+    `\`new Client\` the address ${addressWith(ours)}, and today's prefix; to move them, give it ` +
+    `${addressWith(theirs)}, on all hosts at once and while no lock is held ` +
+    "(docs/node-reference.md#starting-from-your-client)";
   return { ...copied, databaseWarning };
 }
 

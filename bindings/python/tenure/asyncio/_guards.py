@@ -48,7 +48,8 @@ class Data:
         Args:
             *command: The command's name, its key, and its other arguments.
             decode: Whether to return text instead of bytes. By default it does so only if
-                `Client.from_redis` has copied ``decode_responses=True``.
+                `Client.from_redis` has copied ``decode_responses=True``. It is required if the
+                client's address has that setting.
 
         Raises:
             Refused: The lease has ended.
