@@ -94,6 +94,10 @@ func (d Data) Commit(ctx context.Context, queue func(redis.Pipeliner)) error {
 	if err != nil {
 		return err
 	}
+	return d.leases.running().track(ctx, func() error { return d.commitInTurn(ctx, call) })
+}
+
+func (d Data) commitInTurn(ctx context.Context, call *wire.GuardedCall) error {
 	// Wait for each guard's running commit. Every set has its guards in the order of their keys, so two commits cannot
 	// deadlock here.
 	for _, guard := range d.leases {
@@ -105,7 +109,7 @@ func (d Data) Commit(ctx context.Context, queue func(redis.Pipeliner)) error {
 	if err := d.check(committing); err != nil {
 		return err
 	}
-	err = d.leases.sendCommit(ctx, d.route(), call)
+	err := d.leases.sendCommit(ctx, d.route(), call)
 	if errors.Is(err, errMaybeApplied) {
 		for _, guard := range d.leases {
 			guard.commits.isInDoubt.Store(true)

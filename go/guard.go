@@ -32,6 +32,7 @@ type Guard struct {
 	// result is what Release returns. It is valid once released is closed.
 	result  error
 	commits commitOrder
+	running runningCommits
 
 	mu    sync.Mutex
 	timer *time.Timer

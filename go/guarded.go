@@ -126,7 +126,7 @@ func (l leases) commit(ctx context.Context, route dataRoute, queue func(redis.Pi
 	if err != nil {
 		return err
 	}
-	return l.sendCommit(ctx, route, call)
+	return l.running().track(ctx, func() error { return l.sendCommit(ctx, route, call) })
 }
 
 func (l leases) newCommit(route dataRoute, queue func(redis.Pipeliner)) (*wire.GuardedCall, error) {

@@ -41,6 +41,9 @@ func (r *startedRun) run(ctx context.Context, work func(context.Context, *JobRun
 	}()
 	run := &JobRun{Scheduled: r.periods.Scheduled(r.start.Period), Attempt: int(r.start.Attempt), guard: r.guard}
 	err = work(bind(ctx, r.guard), run)
+	if err == nil {
+		err = r.guard.awaitCommits()
+	}
 	hasSucceeded = err == nil
 	return err
 }

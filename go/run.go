@@ -14,6 +14,9 @@ import (
 // It returns the work's error, joined with [ErrLost] if the lease was lost. So the error matches
 // [ErrRefused] only if the work's does. A release that is not confirmed is only logged, since the client
 // repeats it. [Lock.SplitError] tells the lock's error from the work's.
+//
+// If the work returns nil while another goroutine has begun a commit, Run waits for that commit, whose error then
+// counts as the work's.
 func (l *Lock) Run(ctx context.Context, work func(context.Context, *Guard) error) error {
 	return runLocked(ctx, l, l.Acquire, work)
 }
@@ -50,6 +53,7 @@ type anyGuard interface {
 	Err() error
 	Release(context.Context) error
 	atEnd(context.CancelCauseFunc)
+	awaitCommits() error
 }
 
 type acquirer[G anyGuard] func(context.Context) (G, error)
@@ -63,7 +67,10 @@ func runLocked[G anyGuard](ctx context.Context, lock anyLock, acquire acquirer[G
 		return &runError{lock: lock, ofLock: err}
 	}
 	defer func() { err = resultOfRun(lock, err, guard.Release(ctx)) }()
-	return work(bind(ctx, guard), guard)
+	if err := work(bind(ctx, guard), guard); err != nil {
+		return err
+	}
+	return guard.awaitCommits()
 }
 
 func limitWait[G anyGuard](wait time.Duration, acquire func(ctx context.Context, waits bool) (G, error)) acquirer[G] {
