@@ -28,7 +28,6 @@
 
 mod boot;
 mod listener;
-mod old_waiter;
 mod opened;
 mod place;
 mod rows;

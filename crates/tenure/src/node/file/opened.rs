@@ -10,7 +10,6 @@ use tenure_core::{
 
 use super::{
     boot::Boot,
-    old_waiter,
     place::{self, Identity, Unfit},
     sockets::{OwnSocket, Sockets},
     store_lock::StoreLocks,
@@ -294,7 +293,7 @@ fn carry_out(op: &Op, table: &StoredTable<'_>) -> Result<(Reply, Vec<Notificatio
         Op::TouchReceipt(_) => (Reply::Touched { has_receipt: false }, Vec::new()),
         Op::Inspect(Inspect { key, .. }) => table.with(key, |row| {
             // Waiters that are gone must not be listed.
-            row.forget_absent(&|channel| (table.present)(channel) || old_waiter::is_alive(channel));
+            row.forget_absent(table.present);
             row.apply(at, table.present, op)
         })?,
         // A resumed exclusive lease keeps its fencing token, so it needs no `with_grant`. A resumed

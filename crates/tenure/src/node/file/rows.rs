@@ -6,7 +6,6 @@ use tenure_core::{LockKey, RecordName, Sighting, wire};
 use tokio::sync::oneshot;
 
 use super::{
-    old_waiter,
     store::Store,
     table::{Fault, StoredTable},
     worker::StoreWork,
@@ -46,7 +45,7 @@ impl super::FileNode {
 
 fn sighting(table: &StoredTable<'_>, key: &LockKey) -> Result<Sighting, Fault> {
     let mut row = table.peek(key)?;
-    row.forget_absent(&|channel| (table.present)(channel) || old_waiter::is_alive(channel));
+    row.forget_absent(table.present);
     let last_run = table.peek(&wire::record_key(key, &RecordName::last()))?;
     let scheduled = table.peek(&wire::record_key(key, &RecordName::cron()))?;
     let retirement = table.peek(&wire::record_key(key, &RecordName::retirement()))?;

@@ -68,13 +68,9 @@ impl Old {
         old.save("held", Some(HOLDER), &this_boot()).unwrap();
         old.save("free", None, &this_boot()).unwrap();
         old.save("rebooted", Some(HOLDER), "another boot").unwrap();
-        let pid = std::process::id();
-        let stat = fs::read_to_string("/proc/self/stat").unwrap();
-        let start = stat.rsplit(") ").next().unwrap().split(' ').nth(19).unwrap();
-        old.join("held", 1, "first", &format!("{pid}.{start}"));
-        old.join("held", 2, "ended", &format!("{pid}.1{start}"));
-        old.join("held", 3, "second", &format!("{pid}.{start}"));
-        old.join("rebooted", 1, "earlier", &format!("{pid}.{start}"));
+        old.join("held", 1, "first");
+        old.join("held", 2, "second");
+        old.join("rebooted", 1, "earlier");
         old
     }
 
@@ -87,9 +83,9 @@ impl Old {
         self.0.execute("REPLACE INTO locks VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)", row)
     }
 
-    fn join(&self, key: &str, ticket: i64, label: &str, process: &str) {
-        let member = format!("{ticket:032x}@{label} tenure:{process}.0123456789abcdef 1000");
-        let entry = params![key.as_bytes(), 1_700_000_000_000_000 + ticket, member.as_bytes()];
+    fn join(&self, key: &str, position: i64, label: &str) {
+        let (_, score, member) = queue_row(key, position, label);
+        let entry = params![key.as_bytes(), score, member.as_bytes()];
         self.0.execute("REPLACE INTO queue VALUES (?1, ?2, ?3)", entry).unwrap();
     }
 
@@ -98,6 +94,19 @@ impl Old {
                    AND token_ends_ms < ?2 AND queue_ends_ms < ?2";
         self.0.execute(sql, params![this_boot(), now_ms])
     }
+}
+
+/// The key, the score and the member of a waiter. Its channel names its process, and no socket.
+fn queue_row(key: &str, position: i64, label: &str) -> (String, i64, String) {
+    let member = format!("{position:032x}@{label} tenure:4711.137846.0123456789abcdef 1000");
+    (key.to_owned(), 1_700_000_000_000_000 + position, member)
+}
+
+fn queue_rows(store: &Store) -> Vec<(String, i64, String)> {
+    let sql = store.sql();
+    let query = "SELECT CAST(key AS TEXT), score, CAST(member AS TEXT) FROM queue ORDER BY score";
+    let mut select = sql.prepare(query).unwrap();
+    select.query_map([], |row| row.try_into()).unwrap().map(Result::unwrap).collect()
 }
 
 fn this_boot() -> String {
@@ -117,13 +126,11 @@ fn is_whole(store: &Store) {
     let client = connect(&store.file());
     let held = client.lock("held");
     assert!(held.try_acquire().unwrap().is_none(), "two hold the lock");
+    assert_eq!(queue_rows(store), [queue_row("held", 1, "first"), queue_row("held", 2, "second")]);
     let seen = held.inspect().unwrap();
     let left = seen.held.unwrap().ttl_left.get().unwrap();
     assert!(secs(3_000) < left && left <= secs(3_600), "{left:?}");
-    let waiters: Vec<_> = seen.waiters.iter().map(|waiter| waiter.holder.to_string()).collect();
-    assert_eq!(waiters.len(), 2, "{waiters:?}");
-    assert!(waiters[0].contains("first") && waiters[1].contains("second"), "{waiters:?}");
-    assert_eq!(client.lock("rebooted").inspect().unwrap().waiting, Some(0));
+    assert_eq!(seen.waiting, Some(0), "a waiter without a socket has ended");
     held.release(&HOLDER.parse::<Token>().unwrap()).unwrap();
     for key in ["held", "free", "rebooted"] {
         let guard = client.lock(key).try_acquire().unwrap().expect("nobody holds it");
@@ -188,7 +195,7 @@ pub(super) fn die_at_a_write() {
             (*system).xSetSystemCall.unwrap()(system, name.as_ptr(), Some(write));
         }
     }
-    connect(&given()).lock("held").inspect().unwrap();
+    connect(&given()).lock("free").inspect().unwrap();
     program::print_line("converted");
 }
 
@@ -197,7 +204,7 @@ pub(super) fn die_at_a_write() {
 fn a_process_of_the_first_layout_changes_nothing_after_the_conversion() {
     let store = Store::new();
     let old = Old::fill(&store);
-    store.lock("held").inspect().unwrap();
+    store.lock("free").inspect().unwrap();
     for key in ["held", "free", "new"] {
         old.save(key, Some(HOLDER), &this_boot()).expect_err("it is refused");
     }
