@@ -205,12 +205,9 @@ end
 local function notify_all()
 notify('tenure:free:' .. KEYS[LOCK], 'f')
 end
-local FORMAT_1_CHANNEL = 23
 local function announce_grant(token, channel, number)
 if not number then return publish(channel, 'g ' .. token) end
-if not publish(channel, 'g ' .. token .. ' ' .. number) then return false end
-if #channel == FORMAT_1_CHANNEL then publish(channel, 'g ' .. token) end
-return true
+return publish(channel, 'g ' .. token .. ' ' .. number)
 end
 local FIRST_TICKET = 1e14
 local TOMBSTONES = 8e15

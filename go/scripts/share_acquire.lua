@@ -516,12 +516,9 @@ tombstone = redis.call('ZSCORE', KEYS[QUEUE], '!' .. token)
 end
 return tombstone and {request, 'cancelled'}
 end
-local FORMAT_1_CHANNEL = 23
 local function announce_grant(token, channel, number)
 if not number then return publish(channel, 'g ' .. token) end
-if not publish(channel, 'g ' .. token .. ' ' .. number) then return false end
-if #channel == FORMAT_1_CHANNEL then publish(channel, 'g ' .. token) end
-return true
+return publish(channel, 'g ' .. token .. ' ' .. number)
 end
 local TURN_MS = 300
 local MIN_REST_US = 100000

@@ -20,10 +20,8 @@ impl Channel {
 
     /// The channel of a new connection to a server, from 64 random bits.
     ///
-    /// The suffix `:2` tells scripts that the client understands grant messages with a fencing
-    /// token. The first two versions of tenure use no suffix, like [`Channel::new`], and each
-    /// understands a different form of the message. So scripts send both forms to a channel without
-    /// the suffix.
+    /// The suffix `:2` stands for wire format 2. The scripts of 0.1.8 send each grant twice to a
+    /// channel without it.
     #[must_use]
     pub fn of_connection(random: u64) -> Self {
         Self::named(&format!("tenure:{random:016x}:2"))

@@ -36,6 +36,8 @@ fn stored_waiters_keep_their_order_and_are_handed_the_lock() {
 
         let grant = format!("g {token} {}", scene.fencing_token("order:7") + 1);
         assert_eq!(subscription.receive().array()[2].text(), Some(grant.as_str()));
+        let next = subscription.cmd(&["PING"]);
+        assert_eq!(next.array()[0].text(), Some("pong"), "a second message: {next:?}");
         assert_eq!(scene.status("order:7")["holder"], WAITERS[0]);
     });
 }

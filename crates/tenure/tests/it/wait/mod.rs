@@ -5,7 +5,6 @@
 mod leaks;
 pub(crate) mod line;
 mod notifications;
-mod old_format;
 #[cfg(feature = "sqlite")]
 mod order;
 mod parked;

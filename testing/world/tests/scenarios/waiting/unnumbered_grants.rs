@@ -1,10 +1,10 @@
-//! One queue with clients of wire format 1, whose grant message has no fencing token.
+//! The grant message without a fencing token, which an outdated entry gets.
 
 use tenure_world::World;
 
 use super::line::{AT_ONCE, Line, QUEUE, channels, hold};
 
-/// Does what the release of such a client does. The waiter's own poll would come too late.
+/// Does what a release does for such an entry. The waiter's own poll would come too late.
 #[test]
 fn a_grant_without_a_number_is_confirmed() {
     let world = World::new();
