@@ -4,8 +4,8 @@
 //! # What can happen
 //!
 //! A holder releases the lock, or lets it expire. A waiter asks, stops waiting for the answer, and
-//! asks again. Its first request may backdate its entry, and a released client may serve that
-//! whatever its age. A rival tries once. Each request, reply and notification arrives at any time, or never.
+//! asks again. Its first request may backdate its entry. A rival tries once. Each request, reply
+//! and notification arrives at any time, or never.
 //! A failover copies the primary, which goes on alone, so all its later writes are lost.
 //! From then on, each request and the subscription may reach either server.
 //!
@@ -148,7 +148,6 @@ enum PooledStep {
     AnswerArrives,
     NotificationArrives { server: usize, fencing_token: FencingToken },
     HolderReleases { server: usize, is_subscribed: bool },
-    OldScriptReleases { server: usize },
     RivalTries { server: usize, is_subscribed: bool },
     Failover,
     Tick,
@@ -190,9 +189,6 @@ impl World for PooledModel {
             }
             if waiter.strays > 0 {
                 steps.push(PooledStep::StrayArrives { server });
-            }
-            if state.key_end(server, HOLDER).is_some() {
-                steps.push(PooledStep::OldScriptReleases { server });
             }
             for is_subscribed in [false, true] {
                 if state.key_end(server, HOLDER).is_some() {
@@ -241,10 +237,6 @@ impl World for PooledModel {
             }
             PooledStep::HolderReleases { server, is_subscribed } => {
                 state.apply(server, is_subscribed, &release(HOLDER));
-            }
-            PooledStep::OldScriptReleases { server } => {
-                state.ignore_ages(server);
-                state.apply(server, true, &release(HOLDER));
             }
             PooledStep::RivalTries { server, is_subscribed } => {
                 if let Reply::Granted(_) = state.apply(server, is_subscribed, &state.acquire(RIVAL))
@@ -313,15 +305,6 @@ impl PooledState {
             return None;
         };
         FencingToken::new(str::from_utf8(digits).ok()?.parse().ok()?)
-    }
-
-    /// The scripts of earlier releases treat each entry like a new one.
-    fn ignore_ages(&mut self, server: usize) {
-        let now_us = node_time(self.now_ms).wall_us;
-        let queue = self.servers[server].queue.as_mut().map(|stored| &mut stored.value);
-        if let Some(StoredValue::Sorted(members)) = queue {
-            *members = members.iter().map(|(_, member)| (now_us, member.clone())).collect();
-        }
     }
 
     fn grant_ms(&self) -> u64 {

@@ -12,7 +12,7 @@
 //! forward while it has no lock. It is restored from a snapshot, or fails over and back, and so
 //! keeps its marker without the lock. It gets a new `replid` and loses nothing, as in a backup, or
 //! has its statistics reset. Another lock is taken with a long TTL. An operator reopens a server.
-//! Requests may also come from clients of an earlier release.
+//! Requests may also follow the rule of cb1315d, since servers may still have its markers.
 //!
 //! # Rules
 //!

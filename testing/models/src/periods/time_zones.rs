@@ -1,8 +1,8 @@
 //! Hosts whose versions of the time zone database put the same scheduled time an hour apart.
 //!
 //! Each host calls at its own times, and may miss any of them. A call is one step, since the lock
-//! orders the starts. No scheduled time runs twice, even if one host has the rule of 0.1.6. If the
-//! times are far apart and both hosts have today's rule, no time is skipped at which a host calls.
+//! orders the starts. No scheduled time runs twice. If the times are far apart, no time is skipped
+//! at which a host calls.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use crate::{Kind, Limits, Report, Violation, print::digest, search::search_world
 enum Rule {
     /// The rule of the library.
     Real,
-    /// Every time before the recorded end of the run's period, as up to 0.1.6.
+    /// Every time before the recorded end of the run's period.
     BeforeTheEnd,
     /// Such a time, unless it is nearer to that end than to the run's time.
     NearerToTheRun,
@@ -36,8 +36,7 @@ const MONTHLY: [u64; 6] = [3, 747, 1_467, 2_211, 2_931, 3_675];
 
 struct Fleet {
     hours: [u64; 6],
-    /// The rules of the host with the earlier times, and of the one with the later times.
-    rules: [Rule; 2],
+    rule: Rule,
     /// Whether to report a skipped time.
     must_run: bool,
 }
@@ -73,7 +72,7 @@ impl Fleet {
         let ran_us = self.scheduled_us(last.host, last.time);
         let ends_us = self.scheduled_us(last.host, last.time + 1) - TOLERANCE_US;
         let calendar = RecordedCalendar::new("", "", ends_us);
-        let is_of_last = match self.rules[usize::from(call.host)] {
+        let is_of_last = match self.rule {
             Rule::Real => {
                 let period = ran_us / 1_000_000;
                 let label = HolderLabel::default();
@@ -129,9 +128,9 @@ impl World for Fleet {
     }
 }
 
-fn search(hours: [u64; 6], rules: [Rule; 2], must_run: bool) -> Report {
+fn search(hours: [u64; 6], rule: Rule, must_run: bool) -> Report {
     let limits = Limits { liveness_every: 0, ..Limits::default() };
-    search_world(&Fleet { hours, rules, must_run }, limits, |State { calls, runs }| {
+    search_world(&Fleet { hours, rule, must_run }, limits, |State { calls, runs }| {
         let mut bytes = vec![*calls];
         for Call { host, time } in runs {
             bytes.extend([*host, *time]);
@@ -141,19 +140,16 @@ fn search(hours: [u64; 6], rules: [Rule; 2], must_run: bool) -> Report {
 }
 
 #[test]
-fn hosts_an_hour_apart_run_no_time_twice_whichever_of_them_has_the_earlier_rule() {
-    use Rule::{BeforeTheEnd, Real};
+fn hosts_an_hour_apart_run_no_time_twice() {
     for hours in [EVERY_TWO_HOURS, AT_NINE_AND_ELEVEN, EVERY_SIX_HOURS, MONTHLY] {
-        for rules in [[Real, Real], [Real, BeforeTheEnd], [BeforeTheEnd, Real]] {
-            search(hours, rules, false).assert_sound_in_all_states(&["Call", "Miss"]);
-        }
+        search(hours, Rule::Real, false).assert_sound_in_all_states(&["Call", "Miss"]);
     }
 }
 
 #[test]
 fn hosts_an_hour_apart_skip_no_time_if_the_times_are_six_hours_apart() {
     for hours in [EVERY_SIX_HOURS, MONTHLY] {
-        search(hours, [Rule::Real; 2], true).assert_sound_in_all_states(&["Call", "Miss"]);
+        search(hours, Rule::Real, true).assert_sound_in_all_states(&["Call", "Miss"]);
     }
 }
 
@@ -165,7 +161,7 @@ fn simpler_rules_for_time_zones_skip_a_time_or_run_it_twice() {
         (EVERY_TWO_HOURS, Rule::NearerToTheRun, Kind::RanTwice),
         (AT_NINE_AND_ELEVEN, Rule::NearerToTheRun, Kind::RanTwice),
     ] {
-        let report = search(hours, [rule; 2], kind == Kind::Skipped);
+        let report = search(hours, rule, kind == Kind::Skipped);
         let found = report.found.as_ref().expect("a violation");
         assert_eq!(found.violation.kind(), kind, "{rule:?}: {report}");
     }

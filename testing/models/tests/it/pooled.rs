@@ -24,7 +24,6 @@ fn the_first_request_proves_a_grant_on_any_connection() {
         "AnswerArrives",
         "NotificationArrives",
         "HolderReleases",
-        "OldScriptReleases",
         "RivalTries",
         "Failover",
         "Tick",
