@@ -99,7 +99,7 @@ pub(crate) fn granted(class: &Class) {
 pub(crate) fn refused(class: &Class, reason: ErrorKind) {
     count!("tenure_refused_total", "class" => Class::clone(class), "reason" => reason.name());
     // Add 0, so that `tenure_granted_total` exists even if nothing was granted. If it is missing,
-    // the alert rules assume an older version of tenure, and use the count of acquisitions instead.
+    // the alert rules that users have copied from 0.1.8 count acquisitions instead.
     report!(counter!("tenure_granted_total", "class" => Class::clone(class)).increment(0));
 }
 

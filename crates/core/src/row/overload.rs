@@ -10,8 +10,7 @@ use crate::{
     queue::{DRAWS, OTHERS, OVERLOAD, TOMBSTONES, WASTED},
 };
 
-/// The last digit of the score of `OVERLOAD` while new waiters get random head starts. Older
-/// versions of tenure write a higher digit while they suspend the head starts.
+/// The last digit of the score of `OVERLOAD` while new waiters get random head starts.
 const OVERLOADED: u64 = CROWD_TIMEOUTS as u64;
 
 const WASTED_IN_A_ROW: u64 = 3;
@@ -32,7 +31,7 @@ impl Row {
     pub(super) fn is_overloaded(&self, at: NodeTime) -> bool {
         let mark = self.time_of(OVERLOAD);
         let ends = mark - mark % 10;
-        mark % 10 >= OVERLOADED && ends.abs_diff(wall_ms(at)) <= millis(MAX_SPREAD)
+        mark % 10 == OVERLOADED && ends.abs_diff(wall_ms(at)) <= millis(MAX_SPREAD)
     }
 
     /// Returns the ticket for a caller that has none. `backdate_us` is how far its client asks to
@@ -56,9 +55,9 @@ impl Row {
                 wall_ms(at).saturating_sub(head_start_ms(spread_ms, token)) * 1_000
             }
         };
-        // Older versions of tenure always join at the end of the queue, which is never served under
-        // overload. So move the last waiter up to just behind the caller, unless it can wait long
-        // or has a head start (its ticket is then a multiple of 1000).
+        // Newcomers would keep overtaking a waiter that joined just before the overload. So move
+        // the last waiter up to just behind the caller, unless it can wait long or has a head start
+        // (its ticket is then a multiple of 1000).
         if let Some((score, member)) = last
             && !score.is_multiple_of(1_000)
             && score > drawn + 1_000

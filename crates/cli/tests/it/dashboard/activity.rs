@@ -35,10 +35,8 @@ fn an_overloaded_lock_is_marked_in_all_views_until_five_seconds_after_its_draws(
     };
     let marks = || column(&objects(&url, "").into(), "overloaded");
     set_overload("calm", 7);
-    for overloaded_or_resting in [8, 9] {
-        set_overload("sale", overloaded_or_resting);
-        assert_eq!(marks(), json!([false, true]));
-    }
+    set_overload("sale", 8);
+    assert_eq!(marks(), json!([false, true]));
     let sale = rows(&url, "sale").remove(0);
     assert_eq!([&sale[5], &sale[9]], ["1+", "overloaded"]);
     assert_eq!(status(&url, "sale")["overloaded"], true);

@@ -3,8 +3,8 @@ require 'lib/keys'
 
 -- Whether a channel is sharded, which its hash tag shows. In a cluster, a waiter's channel is in
 -- the slot of its lock. The waiter subscribes to it twice: as a sharded channel, whose messages
--- stay in the shard, and as a classic one. The classic one is for servers and users without sharded
--- channels, and for scripts of older versions of tenure.
+-- stay in the shard, and as a classic one. The classic one is for Redis 6, which has no sharded
+-- channels, and for users without SPUBLISH.
 local function is_sharded(channel)
   return string.sub(channel, 8, 8) == '{'
 end

@@ -8,8 +8,8 @@
 --
 --   WASTED    the time of the last wasted grant (ms), whose last digit is their number. A finished
 --             hold removes it.
---   OVERLOAD  the end of the overload (ms), whose last digit is OVERLOADED. The scripts of earlier
---             releases write other digits too, with which nobody draws.
+--   OVERLOAD  the end of the overload (ms), whose last digit is OVERLOADED. With any other digit,
+--             nobody draws.
 --   DRAWS     DRAWS_MS after the last report, so that it outlives the drawn tickets as a tombstone.
 --             While it exists, a ticket of whole milliseconds counts as drawn.
 require 'lib/time'
@@ -17,7 +17,7 @@ require 'lib/queue'
 
 local OVERLOADED = 8
 local MAX_SPREAD_MS = 5000
-local DRAWS_MS = 160000 -- older versions of tenure subtract this same value
+local DRAWS_MS = 160000 -- part of the wire format
 
 -- Returns the time (ms) in the score of WASTED or OVERLOAD, or 0 if the member is missing. It uses
 -- pcall, since no error here may prevent a release.

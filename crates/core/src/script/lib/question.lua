@@ -7,8 +7,8 @@
 -- that is less.
 --
 -- The check raises the waiter's score by one, and the mark contains that score. The waiter's next
--- acquisition restores its ticket, so the mark no longer matches. This works even for older
--- versions of tenure, which know no marks.
+-- acquisition restores its ticket, so the mark no longer matches. A client needs to know nothing
+-- about marks.
 require 'lib/time'
 require 'lib/watch'
 require 'lib/suspect'

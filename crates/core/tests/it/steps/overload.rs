@@ -93,7 +93,7 @@ fn release() -> impl Strategy<Value = Op> {
     )
 }
 
-/// An overload that began before the sequence. Earlier releases write digits other than 8, too.
+/// An overload that began before the sequence. With a digit other than 8, its mark does not count.
 fn overload() -> impl Strategy<Value = Step> {
     let left_ms = select(vec![100, 1_000, 5_000, 6_000]);
     (left_ms, select(vec![7, 8, 8, 9])).prop_map(|(left_ms, digit)| {

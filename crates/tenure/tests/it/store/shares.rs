@@ -1,4 +1,4 @@
-//! Shares in the store: their table, beside earlier versions, under damage and after a reboot.
+//! Shares in the store: their table, as cb1315d may have left it, under damage and after a reboot.
 
 use std::{fs, thread, time::Duration};
 

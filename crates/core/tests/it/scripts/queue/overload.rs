@@ -106,7 +106,7 @@ fn a_crowd_begins_and_prolongs_an_overload() {
         row("five seconds at most", &[], report(8, 60_000), &begun(LONGEST)),
         row("it goes on", &earlier(7), report(8, 1_000), &begun(SECOND)),
         row("a short wait shortens nothing", &earlier(SECOND), report(8, 20), &begun(SECOND)),
-        row("an earlier release rests", &[ends(LONGEST, 9)], report(8, 1_000), &begun(SECOND)),
+        row("a mark with another digit", &[ends(LONGEST, 9)], report(8, 1_000), &begun(SECOND)),
     ]);
 }
 
@@ -213,8 +213,8 @@ fn a_newcomer_draws_only_under_overload() {
     let ended = (ends(7, OVERLOADED).0 - 10, OVERLOAD.to_vec());
     check(&[
         row("overloaded", ends(SECOND, OVERLOADED), ahead(691), Some(SECOND)),
-        row("an earlier release counts timeouts", ends(SECOND, 7), NOW, None),
-        row("an earlier release rests", ends(SECOND, 9), NOW, None),
+        row("a mark with a lower digit", ends(SECOND, 7), NOW, None),
+        row("a mark with a higher digit", ends(SECOND, 9), NOW, None),
         row("the overload has ended", ended, NOW, None),
         row("the clock has stepped back", ends(LONGEST + 10, OVERLOADED), NOW, None),
     ]);
@@ -252,7 +252,7 @@ fn a_draw_takes_the_last_waiter_along_unless_it_has_drawn() {
         )
     };
     check(&[
-        row("the waiter of a released client", NOW - 1, ahead(690), 0),
+        row("one that joined before the overload", NOW - 1, ahead(690), 0),
         row("one that has drawn", ahead(5), ahead(5), 0),
         row("one that is further ahead", NOW - 900_000, NOW - 900_000, 1),
     ]);

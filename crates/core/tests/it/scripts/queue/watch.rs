@@ -92,7 +92,6 @@ fn the_scripts_find_a_successor_watch_within_their_limits_or_at_the_end() {
     }
 }
 
-/// The documented permissions of earlier releases lack that command.
 #[test]
 fn a_user_without_zrangebyscore_finds_the_same_successor_watches() {
     for kind in ServerKind::ALL {

@@ -1,9 +1,8 @@
 //! Stores the shares (readers or permits) of one lock as one row of the table `shares`.
 //!
-//! The table is created when a lock is first shared. Earlier versions of tenure with the same file
-//! layout ignore it, and see the group as one holder. They may take the lock away and leave the row
-//! behind. So the row is valid only while the lock's value is `wire::SHARED`. In that state, a
-//! missing row means damage.
+//! The table is created when a lock is first shared. A store may have rows whose group has ended:
+//! cb1315d knew no shares, and left them behind when it freed a lock. So a row is valid only while
+//! the lock's value is `wire::SHARED`. In that state, a missing row means damage.
 
 use rusqlite::{Connection, OptionalExtension as _, params};
 
@@ -13,7 +12,7 @@ use super::{Fault, Members, chain::damaged, sum};
 #[derive(Debug)]
 pub(super) struct StoredGroup {
     /// The boot whose clock the times refer to. It may differ from that of the lock's row, since
-    /// after a reboot an earlier version of tenure converts only the lock's row.
+    /// after a reboot cb1315d converted only the lock's row.
     pub(super) boot: String,
     /// When this row was written, in milliseconds. That shows how long each share had left.
     pub(super) written_ms: i64,
@@ -79,8 +78,7 @@ fn group_sum(key: &[u8], boot: &str, written_ms: i64, members: &[u8]) -> i64 {
     sum([Some(key), Some(boot.as_bytes()), Some(&written_ms.to_le_bytes()), Some(members)])
 }
 
-/// Creates the table of shares, with a trigger that deletes a row together with its lock's row. The
-/// trigger also runs in earlier versions of tenure.
+/// Creates the table of shares, with a trigger that deletes a row together with its lock's row.
 const TABLE: &str = "\
 CREATE TABLE IF NOT EXISTS shares (
     key BLOB PRIMARY KEY,

@@ -23,8 +23,8 @@ use crate::node::file::boot::Boot;
 /// # Errors
 ///
 /// If the table is damaged and one of its intact rows was written in this boot, fails without a
-/// repair. An earlier version of tenure has then used the store since the reboot, so a repair could
-/// drop the row of a live holder.
+/// repair. The store has then been used since the reboot, so a repair could drop the row of a live
+/// holder.
 pub(in crate::node::file) fn recover(
     connection: &mut Connection,
     boot: &Boot,
