@@ -16,13 +16,16 @@
 //!
 //! The crate `tenure` re-exports the types that users need. [`wire`] has the operations on them
 //! that only the engine needs, and [`topology`] has what the engine needs to find a lock's server.
+//! [`eviction`] judges a server by its replies to `INFO`, which [`info`] reads.
 
 mod attempt;
 mod backoff;
+pub mod eviction;
 mod fence;
 #[cfg(test)]
 mod fuzz;
 mod holder;
+pub mod info;
 mod inspection;
 mod jitter_window;
 mod job_record;

@@ -50,8 +50,13 @@ impl Quorum {
     /// include a witness. If all nodes have answered, there is nothing more to learn.
     #[must_use]
     pub const fn has_read_enough(self, answered: usize, witnesses: usize) -> bool {
-        let meets_every_majority = witnesses > self.nodes - self.needed();
-        answered == self.nodes || answered >= self.needed() && meets_every_majority
+        answered == self.nodes || answered >= self.needed() && self.meets_every_majority(witnesses)
+    }
+
+    /// Whether every majority includes one of so many nodes.
+    #[must_use]
+    pub const fn meets_every_majority(self, nodes: usize) -> bool {
+        nodes > self.nodes - self.needed()
     }
 }
 

@@ -163,6 +163,7 @@ const CAPTURE: Paths = &["testing/fixtures/capture.py"];
 const FIXTURES: Paths =
     &["testing/fixtures/", "!testing/fixtures/README.md", "!testing/fixtures/capture.py"];
 const CASES: Paths = &[
+    "testing/eviction/",
     "testing/jobs/",
     "testing/overload/",
     "testing/quorum/",

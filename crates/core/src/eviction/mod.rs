@@ -1,0 +1,119 @@
+//! When a server that evicts keys may not be trusted with a new lock, or with the start of a job.
+//!
+//! Most hosted services have a policy that evicts, but never fill their memory. So the rule acts
+//! only once a reply to `INFO` (a *look*) shows that the server has evicted a key. Go has the same
+//! rule, and both clients run the cases in `testing/eviction`.
+
+#[cfg(test)]
+mod tests;
+
+use std::time::Duration;
+
+use crate::{Shown, Timestamp, info};
+
+/// What the looks at one server have shown about its eviction of keys.
+#[derive(Clone, Debug, Default)]
+pub struct Eviction {
+    /// The server's `maxmemory-policy`, if that can evict keys.
+    policy: Option<String>,
+    /// The server's `evicted_keys`, and when that was read.
+    count: Option<(u64, Timestamp)>,
+    is_nearly_full: bool,
+    /// Until when the last rise of the count refuses locks.
+    rise_ends: Timestamp,
+    next_look: Option<Timestamp>,
+}
+
+/// Why a server may have evicted the key of a lock that is still held.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(clippy::exhaustive_enums, reason = "each reason needs its own message")]
+pub enum Pressure {
+    /// The server has evicted keys, and uses 90 % of its memory limit or more.
+    Full,
+    /// The server's count of evicted keys has risen within the last minute.
+    Rising,
+}
+
+impl Eviction {
+    /// Whether a look must precede the next request. `reads_job` says that this request reads the
+    /// record of a job.
+    #[must_use]
+    pub fn is_look_due(&self, now: Timestamp, reads_job: bool) -> bool {
+        self.next_look.is_some_and(|due| reads_job || now >= due)
+    }
+
+    /// Records a look. `reply` is empty if the server hides `INFO`.
+    pub fn record_look(&mut self, now: Timestamp, reply: &str) {
+        let limit = info::number(reply, "maxmemory");
+        // Without a limit of memory, no policy evicts anything.
+        let policy = info::field(reply, "maxmemory_policy")
+            .filter(|policy| *policy != "noeviction" && limit != Some(0));
+        self.policy = policy.map(|policy| Shown::new(policy).to_string());
+        self.next_look = policy.map(|_| now + LOOK_INTERVAL);
+        let memory = info::number(reply, "used_memory").zip(limit);
+        self.is_nearly_full = memory.is_some_and(|(used, limit)| used >= limit - limit / 10);
+        let count = info::number(reply, "evicted_keys");
+        if count.is_some_and(|count| self.has_risen_to(count, now)) {
+            self.rise_ends = now + RISE_LASTS;
+        }
+        self.count = count.map(|count| (count, now));
+    }
+
+    /// Whether this count shows an eviction within the last minute.
+    ///
+    /// A restart, a failover and `CONFIG RESETSTAT` begin the count anew, so even a lower count is
+    /// a rise unless it is zero. After a longer gap between two looks, the eviction may be hours
+    /// old, and the client knows no more than a new one would.
+    fn has_risen_to(&self, count: u64, now: Timestamp) -> bool {
+        let Some((earlier, read_at)) = self.count else { return false };
+        count > 0 && count != earlier && now.since(read_at) <= RISE_LASTS
+    }
+
+    /// Records that a look has met a transient error, such as `BUSY`. The last look stays in force.
+    pub fn record_failed_look(&mut self, now: Timestamp) {
+        self.next_look = Some(now + RETRY_PAUSE);
+    }
+
+    /// The policy by which the server evicts keys; `None` if it evicts none, or does not say so.
+    #[must_use]
+    pub fn policy(&self) -> Option<&str> {
+        self.policy.as_deref()
+    }
+
+    /// Whether the server has evicted keys, so that a job's missing record proves nothing.
+    #[must_use]
+    pub fn has_evicted(&self) -> bool {
+        self.policy.is_some() && self.count.is_some_and(|(count, _)| count > 0)
+    }
+
+    /// Why new acquisitions must be refused now; `None` if they may go on.
+    #[must_use]
+    pub fn pressure(&self, now: Timestamp) -> Option<Pressure> {
+        if self.has_evicted() && self.is_nearly_full {
+            return Some(Pressure::Full);
+        }
+        (self.policy.is_some() && now < self.rise_ends).then_some(Pressure::Rising)
+    }
+}
+
+/// Whether a job may start at `wall_us` although its record may have been evicted. Near its
+/// scheduled time it may, since a record of that run would be too new for an eviction to be likely.
+/// A named period has no such time. Both times are by the servers' clocks.
+#[must_use]
+pub fn is_on_time(wall_us: u64, scheduled_us: Option<u64>) -> bool {
+    scheduled_us.is_some_and(|scheduled_us| wall_us.abs_diff(scheduled_us) <= ON_TIME_US)
+}
+
+/// How old the last look may be while a server that may evict is in use. A look costs the server
+/// about as much as one lock.
+const LOOK_INTERVAL: Duration = Duration::from_secs(10);
+
+/// The pause after a look that has failed, which is that before any other feature is tried again.
+const RETRY_PAUSE: Duration = Duration::from_millis(250);
+
+/// How long a rise of the count refuses locks. It exceeds the default TTLs, so a holder whose key
+/// was evicted has noticed by then.
+const RISE_LASTS: Duration = Duration::from_secs(60);
+
+/// How far from its scheduled time a start is on time: the resolution of cron.
+const ON_TIME_US: u64 = 60_000_000;
