@@ -14,8 +14,8 @@ pub(crate) fn shortcomings(report: &NodeReport) -> Vec<String> {
     }
     if let Some(policy) = eviction_policy {
         lines.push(format!(
-            "{node} evicts keys when its memory is full ({policy}), so a lock may get a second \
-             holder and a job may run twice; set its maxmemory-policy to noeviction"
+            "{node} evicts keys when its memory is full ({policy}), which stops new locks and \
+             jobs, or lets them run twice; set its maxmemory-policy to noeviction"
         ));
     }
     lines

@@ -89,6 +89,8 @@ pub(crate) struct ServerAddress {
     pub(crate) durable: bool,
     /// Whether the requests of several callers may share a script.
     pub(crate) batches: bool,
+    /// Whether the user has chosen, with `eviction=accept`, to go on at a server that evicts keys.
+    pub(crate) accepts_eviction: bool,
     /// How to encrypt the connection; `None` for plain text.
     #[cfg(feature = "tls")]
     pub(crate) tls: Option<Arc<Tls>>,
@@ -150,6 +152,7 @@ impl ServerAddress {
             database: self.database,
             durable: self.durable,
             batches: self.batches,
+            accepts_eviction: self.accepts_eviction,
             #[cfg(feature = "tls")]
             tls: self.tls.clone(),
             warnings: Vec::new(),

@@ -132,6 +132,11 @@ fn server(
         Some("no") => false,
         Some(_) => return Err("`batch` must be `yes` or `no`".into()),
     };
+    let accepts_eviction = match settings.get("eviction") {
+        None => false,
+        Some("accept") => true,
+        Some(_) => return Err("`eviction` must be `accept`, or be left out".into()),
+    };
     let replicas = match settings.get("replicas").map(str::parse::<u16>) {
         None => 0,
         Some(Ok(replicas)) => replicas.into(),
@@ -147,6 +152,7 @@ fn server(
         database,
         durable,
         batches,
+        accepts_eviction,
         #[cfg(feature = "tls")]
         tls: None,
         warnings,

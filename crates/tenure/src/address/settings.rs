@@ -92,10 +92,11 @@ pub(super) fn names_file(setting: &str) -> bool {
         .contains(&setting)
 }
 
-const OF_SERVER: [&str; 8] = [
+const OF_SERVER: [&str; 9] = [
     "batch",
     "db",
     "durable",
+    "eviction",
     "password",
     "password_file",
     "replicas",

@@ -115,6 +115,7 @@ fn bad_addresses_name_the_part_that_is_wrong_and_what_to_try() {
         ("redis://u@h", "a user without a password"),
         ("redis://u:hunter2@h?hunter2=1", "an unknown setting after the `?`"),
         ("redis://u:hunter2@h?durable=hunter2", "`durable` must be"),
+        ("redis://u:hunter2@h?eviction=hunter2", "`eviction` must be `accept`"),
         ("redis+unix://u:hunter2@run/x", "absolute path"),
         ("redis+unix://u:hunter2", "percent-encode ? # / @ : %"),
         ("redis://h?password_file=/nonexistent/file", "\"/nonexistent/file\" cannot be read"),

@@ -166,6 +166,9 @@ pub(crate) struct RecordRead {
     pub(crate) is_missing_somewhere: bool,
     /// The errors of the nodes that failed, if they may be the only ones with a newer record.
     pub(crate) doubt: Option<NodeErrors>,
+    /// Set if the newest record may have been evicted: the errors of the nodes that cannot rule
+    /// that out.
+    pub(crate) evicted: Option<NodeErrors>,
 }
 
 /// Ownership of a lease, on its way to a guard and then inside the guard. Dropping it releases the

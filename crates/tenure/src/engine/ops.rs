@@ -30,6 +30,9 @@ use crate::{
 pub(super) trait Request: 'static {
     type Answer;
 
+    /// Whether the request goes by [`Node::call_restoring`].
+    const RESTORES: bool = false;
+
     fn into_op(self) -> Op;
 
     /// Extracts the answer from a reply. Returns `None` if this request cannot get such a reply.
@@ -210,6 +213,24 @@ impl Request for Vote {
             reply => Ok(Acquire::read(reply)?),
         };
         Some(Ballot { answer, counter })
+    }
+}
+
+/// Like [`Vote`], but it only gives a node the missing key of a valid lease.
+#[derive(Clone, Debug)]
+pub(super) struct Restore(pub(super) Op);
+
+impl Request for Restore {
+    type Answer = Ballot;
+
+    const RESTORES: bool = true;
+
+    fn into_op(self) -> Op {
+        self.0
+    }
+
+    fn read(reply: Reply) -> Option<Ballot> {
+        Vote::read(reply)
     }
 }
 

@@ -170,6 +170,8 @@ pub(crate) enum FailedStep {
     /// Checking that a job has not run in this period. A majority has answered, but one of those
     /// servers may have lost the record.
     RuleOutRun,
+    /// The same check, if servers may have evicted the record.
+    RuleOutEviction,
     /// Recording the start of a job.
     RecordStart,
 }
@@ -204,7 +206,10 @@ impl NoQuorum {
                 "the job did not begin, but if the request arrived, it may count as a failed \
                  attempt, so permit a retry",
             ),
-            FailedStep::Attempt | FailedStep::Read | FailedStep::RuleOutRun => None,
+            FailedStep::Attempt
+            | FailedStep::Read
+            | FailedStep::RuleOutRun
+            | FailedStep::RuleOutEviction => None,
         }
     }
 
@@ -257,6 +262,9 @@ impl fmt::Display for NoQuorum {
                 "the job may have run in this period: a server that answered may have lost its \
                  record, and another one failed",
             )?,
+            _ if self.step == FailedStep::RuleOutEviction => {
+                f.write_str("the job may have run in this period")?;
+            }
             _ if self.step == FailedStep::RecordStart => {
                 f.write_str("could not record the start of the job")?;
             }

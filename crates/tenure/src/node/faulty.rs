@@ -72,6 +72,10 @@ impl Node for FaultyNode {
         self.failure(limit).unwrap_or_else(|| self.node.call(op, limit))
     }
 
+    fn call_restoring(&self, op: Op, limit: Duration) -> PendingReply {
+        self.failure(limit).unwrap_or_else(|| self.node.call_restoring(op, limit))
+    }
+
     fn call_waiting(
         &self,
         op: Op,

@@ -2,7 +2,7 @@
 
 use std::{rc::Rc, sync::Arc};
 
-use tenure_core::Shown;
+use tenure_core::info::field;
 
 /// One instance of a server, as identified through the connections to it.
 ///
@@ -20,29 +20,13 @@ pub(crate) struct ServerInstance {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ServerInfo {
     pub(crate) id: Option<Arc<str>>,
-    /// The policy by which it evicts keys, unless it evicts none.
-    pub(crate) eviction_policy: Option<String>,
 }
 
 impl ServerInfo {
     /// Parses the reply to `INFO server`.
     pub(crate) fn read(info: &str) -> Self {
-        Self { id: field(info, "run_id").map(Into::into), eviction_policy: None }
+        Self { id: field(info, "run_id").map(Into::into) }
     }
-
-    /// Adds the reply to `INFO memory`. Without a limit of memory, no policy evicts anything.
-    pub(crate) fn read_memory(&mut self, info: &str) {
-        let policy = field(info, "maxmemory_policy").filter(|policy| *policy != "noeviction");
-        if field(info, "maxmemory") != Some("0") {
-            self.eviction_policy = policy.map(|policy| Shown::new(policy).to_string());
-        }
-    }
-}
-
-/// The value of a line in the reply to `INFO`.
-pub(crate) fn field<'a>(info: &'a str, name: &str) -> Option<&'a str> {
-    let value = info.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));
-    value.map(str::trim).filter(|value| !value.is_empty())
 }
 
 impl ServerInstance {

@@ -103,6 +103,16 @@ pub(crate) trait Link: fmt::Debug {
         None
     }
 
+    /// Why no new lock may be taken at the server now, if it is evicting keys.
+    fn eviction_refusal(&self) -> Option<NodeError> {
+        None
+    }
+
+    /// The error for a job without a record, if the server may have evicted that record.
+    fn evicted_record(&self) -> Option<NodeError> {
+        None
+    }
+
     /// The measured round trip; zero before the first measurement.
     fn round_trip(&self) -> Duration {
         Duration::ZERO

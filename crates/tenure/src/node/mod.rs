@@ -27,7 +27,7 @@ pub(crate) use batch::Sharding;
 pub(crate) use faulty::{Fault, set_fault};
 pub(crate) use in_use::InUse;
 use in_use::InUseCount;
-pub(crate) use instance::{ServerInstance, field as info_field};
+pub(crate) use instance::ServerInstance;
 pub(crate) use link::{Backlog, KeySpace, Link, PendingKeySpace, PendingLevel, Reach};
 pub(crate) use redis::{
     DataAttempt, DataReply, DataRequest, MAX_DATA_SIZE, Pipeline, PlainConnection, denies_key,
@@ -35,6 +35,7 @@ pub(crate) use redis::{
 };
 pub(crate) use release_listener::ReleaseListener;
 pub(crate) use rows::{KeyPage, PendingRead, Rows};
+pub(crate) use tenure_core::info::field as info_field;
 pub(crate) use waiter::{PendingCleanup, QueueWaiter, RetryContext, WaiterEvent};
 pub(crate) use watch::{Awaited, Watch, Watched};
 
@@ -88,6 +89,12 @@ pub(crate) trait Node: fmt::Debug {
     /// `limit` the answer is a [`NodeError`], which says whether the op may have been executed, or
     /// may still be. A release is sent even if its future is dropped.
     fn call(&self, op: Op, limit: Duration) -> PendingReply;
+
+    /// Like [`Node::call`], for an acquisition that only gives a node of a quorum the missing key of
+    /// a valid lease. A server that evicts keys gets it too, since it begins no lease.
+    fn call_restoring(&self, op: Op, limit: Duration) -> PendingReply {
+        self.call(op, limit)
+    }
 
     /// Acquires for a caller that waits. Like [`Node::call`], but on a node with a queue the waiter
     /// joins it, and is notified of its turn from then on.

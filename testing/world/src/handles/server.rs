@@ -257,6 +257,13 @@ impl Server {
         self.configure(&format!("has the trouble {trouble:?}"), |it| it.trouble = trouble);
     }
 
+    /// Lets `INFO` show a policy that evicts, with these figures. The server deletes no key by
+    /// itself.
+    pub fn report_eviction(&self, used_percent: u64, evicted_keys: u64) {
+        let words = format!("is {used_percent} % full, and has evicted {evicted_keys} keys");
+        self.configure(&words, |it| it.eviction = Some((used_percent, evicted_keys)));
+    }
+
     /// Lets each command occupy its one thread for this long, so that requests queue. The default is
     /// zero. A command with several keys counts once for each, and a script also pays for the
     /// commands that it calls.

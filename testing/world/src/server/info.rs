@@ -29,6 +29,7 @@ impl Redis {
     pub(super) fn info(&self, sections: &[Vec<u8>]) -> Value {
         let wants = |section| sections.is_empty() || has(sections, section);
         let replication = &self.replication;
+        let (used_percent, evicted_keys) = self.settings.eviction.unwrap_or_default();
         let mut lines = Vec::new();
         if wants("server") {
             lines.push(format!("redis_version:{VERSION}"));
@@ -36,10 +37,16 @@ impl Redis {
             lines.push(format!("run_id:{}", self.run_id));
         }
         if wants("memory") {
-            lines.push("maxmemory:0".to_owned());
-            lines.push("maxmemory_policy:noeviction".to_owned());
+            let (limit, policy) = match self.settings.eviction {
+                Some(_) => (100, "volatile-lru"),
+                None => (0, "noeviction"),
+            };
+            lines.push(format!("used_memory:{used_percent}"));
+            lines.push(format!("maxmemory:{limit}"));
+            lines.push(format!("maxmemory_policy:{policy}"));
         }
         if wants("stats") {
+            lines.push(format!("evicted_keys:{evicted_keys}"));
             lines.push(format!("total_net_repl_input_bytes:{}", replication.received));
         }
         if wants("replication") {

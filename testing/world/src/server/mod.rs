@@ -79,6 +79,8 @@ pub(crate) struct Settings {
     /// It calls itself standalone, although it is a node of a cluster.
     pub(crate) hides_cluster: bool,
     pub(crate) trouble: Option<Trouble>,
+    /// If it has a policy that evicts: the percentage of its memory in use, and its evicted keys.
+    pub(crate) eviction: Option<(u64, u64)>,
     pub(crate) interceptor: Option<Interceptor>,
     pub(crate) corruptor: Option<Corruptor>,
     /// How long the writes of its primary, and news of its peers, take to reach it.

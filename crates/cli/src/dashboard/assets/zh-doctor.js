@@ -166,7 +166,7 @@ const FINDINGS = {
     `修改启动参数并重启：${ATOMIC_OPTIONS}`,
   ],
   eviction: ({ policy, ...figures }) => [
-    `内存不足时，服务器会淘汰 key（${policy}）。锁可能出现第二个持有者，任务也可能重复执行。`,
+    `内存不足时，服务器会淘汰 key（${policy}）。客户端随后会拒绝新的加锁和没有记录的任务；在客户端发现之前，或设置了 eviction=accept 时，锁可能出现第二个持有者。`,
     `${set("maxmemory-policy noeviction", figures)}此后内存用满时会拒绝写入，请先把缓存迁到其他服务器。`,
   ],
   memory_full: ({ used_bytes: used, max_bytes: max, ...figures }) => [

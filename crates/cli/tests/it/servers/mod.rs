@@ -3,6 +3,7 @@
 mod cloud_login;
 mod doctor;
 mod eligibility;
+mod eviction;
 mod foreign_data;
 mod level;
 mod ping;

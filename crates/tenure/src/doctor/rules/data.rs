@@ -18,8 +18,9 @@ pub(super) fn eviction(readings: &Readings) -> Option<Finding> {
         return None;
     }
     let meaning = format!(
-        "it evicts keys when its memory is full ({}), so a lock may get a second holder and a job \
-         may run twice",
+        "it evicts keys when its memory is full ({}). Clients then refuse new locks, and jobs \
+         without a record; until they notice, or with eviction=accept, a lock may get a second \
+         holder",
         memory.policy
     );
     let remedy = format!(

@@ -31,10 +31,14 @@ impl Inspecting for PrimaryProtocol {
         read: ops::ReadRecord,
         _since: Option<Ttl>,
     ) -> Answering<Result<RecordRead, NodeErrors>> {
-        let answer = self.node.ask(read, MAX_LIMIT);
+        let node = Rc::clone(&self.node);
+        let key = read.key.clone();
+        let answer = node.ask(read, MAX_LIMIT);
         Box::pin(async move {
             let StoredRecord { record, wall_us } = answer.await?;
-            Ok(RecordRead { record, wall_us, is_missing_somewhere: false, doubt: None })
+            let evicted = node.link(Some(&key)).evicted_record().filter(|_| record.is_none());
+            let evicted = NodeErrors::of(evicted);
+            Ok(RecordRead { record, wall_us, is_missing_somewhere: false, doubt: None, evicted })
         })
     }
 

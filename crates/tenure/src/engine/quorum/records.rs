@@ -26,6 +26,8 @@ struct NodeRecord {
     wall_us: u64,
     /// Whether the node has lost no data during the time that the caller asked about.
     is_witness: bool,
+    /// Set if the node has no record, and may have evicted it.
+    evicted: Option<NodeError>,
 }
 
 type NodeAnswer = Result<NodeRecord, NodeError>;
@@ -43,7 +45,8 @@ pub(super) fn read(
     Box::pin(async move {
         let quorum = voters.quorum();
         let are_enough = |answers: Vec<_>| {
-            has_read_enough(quorum, &answers) && newest(quorum, &answers).is_some()
+            has_read_enough(quorum, &answers)
+                && newest(quorum, &answers).is_some_and(|read| read.evicted.is_none())
         };
         let answers = each_until(calls, are_enough).await;
         newest(quorum, &answers).ok_or_else(|| voters.errors_of(answers))
@@ -59,13 +62,15 @@ fn read_at(
     let stored = voters.ask(id, read.clone(), MAX_LIMIT);
     // Check the marker after the read, in case the node loses its data in between.
     let remembers = since.map(|span| voters.remembers(id, span, MAX_LIMIT));
+    let link = voters.link(id);
     Box::pin(async move {
         let StoredRecord { record, wall_us } = stored.await?;
+        let evicted = link.evicted_record().filter(|_| record.is_none());
         let is_witness = match remembers {
             Some(remembers) => remembers.await,
             None => true,
         };
-        Ok(NodeRecord { record, wall_us, is_witness })
+        Ok(NodeRecord { record, wall_us, is_witness, evicted })
     })
 }
 
@@ -77,6 +82,19 @@ fn has_read_enough(quorum: Quorum, answers: &[NodeAnswer]) -> bool {
 
 fn failures(answers: &[NodeAnswer]) -> Option<NodeErrors> {
     NodeErrors::of(answers.iter().filter_map(|answer| answer.as_ref().err().cloned()))
+}
+
+/// Returns the errors of the nodes that may have evicted the record, and of those that failed.
+/// Returns `None` if no node may have, or if every majority includes one of the other nodes.
+fn evicted(quorum: Quorum, answers: &[NodeAnswer]) -> Option<NodeErrors> {
+    let intact = answers.iter().flatten().filter(|answer| answer.evicted.is_none()).count();
+    if intact == answers.iter().flatten().count() || quorum.meets_every_majority(intact) {
+        return None;
+    }
+    NodeErrors::of(answers.iter().filter_map(|answer| match answer {
+        Ok(answer) => answer.evicted.clone(),
+        Err(error) => Some(error.clone()),
+    }))
 }
 
 /// Returns the newest record among the answers of a majority, and the median of their clocks.
@@ -102,6 +120,7 @@ fn newest(quorum: Quorum, answers: &[NodeAnswer]) -> Option<RecordRead> {
         wall_us: *clocks.get((clocks.len() - 1) / 2)?,
         is_missing_somewhere: answered().any(|answer| answer.record.as_ref() != record),
         doubt: if has_read_enough(quorum, answers) { None } else { failures(answers) },
+        evicted: evicted(quorum, answers),
     })
 }
 
@@ -141,7 +160,7 @@ mod tests {
     }
 
     fn answer(record: Option<JobRecord>, wall_us: u64) -> NodeAnswer {
-        Ok(NodeRecord { record, wall_us, is_witness: true })
+        Ok(NodeRecord { record, wall_us, is_witness: true, evicted: None })
     }
 
     fn down() -> NodeAnswer {
@@ -161,7 +180,8 @@ mod tests {
     #[test]
     fn a_node_that_lost_data_does_not_make_up_for_one_that_failed() {
         let quorum = Quorum::new(3).unwrap();
-        let forgetful = || Ok(NodeRecord { record: None, wall_us: 5, is_witness: false });
+        let forgetful =
+            || Ok(NodeRecord { record: None, wall_us: 5, is_witness: false, evicted: None });
         let is_sure = |answers: &[NodeAnswer]| newest(quorum, answers).unwrap().doubt.is_none();
         assert!(is_sure(&[answer(None, 5), answer(None, 5), down()]));
         assert!(!is_sure(&[answer(None, 5), forgetful(), down()]));

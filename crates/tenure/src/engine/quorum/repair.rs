@@ -107,7 +107,7 @@ impl QuorumProtocol {
                 proposal: Some(entry.cell.fencing_token()),
                 waiter_info: None,
             };
-            Some((ops::Vote(op), entry.lease.ttl(), entry.details.max_ttl))
+            Some((ops::Restore(op), entry.lease.ttl(), entry.details.max_ttl))
         });
         let Some((vote, ttl, max_ttl)) = request.flatten() else { return };
         let limit = op_limit(self.voters.link(node).round_trip(), ttl);

@@ -97,7 +97,7 @@ pub(super) async fn resume(
             if request.repair
                 && let Some(fencing_token) = fencing_token
             {
-                let vote = ops::Vote(Op::Acquire {
+                let vote = ops::Restore(Op::Acquire {
                     key: request.key.clone(),
                     token: token.clone(),
                     policy: request.policy,
@@ -123,7 +123,7 @@ pub(super) async fn resume(
 async fn restore_keys(
     voters: &Rc<Voters>,
     timers: &Rc<Timers>,
-    vote: &ops::Vote,
+    vote: &ops::Restore,
     holds: &mut [NodeHold],
     limit: Limit,
 ) {

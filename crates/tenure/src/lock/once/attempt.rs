@@ -3,11 +3,11 @@
 
 use std::ops::ControlFlow::{self, Break, Continue};
 
-use tenure_core::{Holder, HolderLabel, JobState, RecordName, Recorded, Wait, wire};
+use tenure_core::{Holder, HolderLabel, JobState, RecordName, Recorded, Wait, eviction, wire};
 
 use super::{
     Once, PeriodRun,
-    call::{Call, ServerTime, withdrawn},
+    call::{Call, Due, ServerTime, withdrawn},
     run::Start,
 };
 use crate::{
@@ -78,7 +78,11 @@ impl Lock {
             // A run that started but has no result may be dead or still running. Only the lock
             // shows which, so go on and try to acquire it.
             Break(Once::Failed(run)) if run.state == JobState::Started => None,
-            decision => decision.break_value(),
+            Break(settled) => Some(settled),
+            Continue(due) => {
+                self.rule_out_eviction(call, &due, first)?;
+                None
+            }
         };
         if let Some(settled) = settled {
             if first.is_missing_somewhere {
@@ -99,6 +103,21 @@ impl Lock {
             }
             Break(not_due) => Ok(not_due),
         }
+    }
+
+    /// Fails if the job may look due only because the servers have evicted its record.
+    fn rule_out_eviction(
+        &self,
+        call: &Call<'_>,
+        due: &Due,
+        read: &RecordRead,
+    ) -> Result<(), AcquireError> {
+        let Some(errors) = &read.evicted else { return Ok(()) };
+        let scheduled_us = call.periods_of(due).scheduled_us(due.period);
+        if call.period.is_forced || eviction::is_on_time(read.wall_us, scheduled_us) {
+            return Ok(());
+        }
+        Err(self.no_quorum(FailedStep::RuleOutEviction, errors))
     }
 
     /// Decides under the lock whether the job is due, and records its start.
@@ -122,6 +141,7 @@ impl Lock {
         {
             return Err(self.no_quorum(FailedStep::RuleOutRun, errors));
         }
+        self.rule_out_eviction(call, &due, &read)?;
         let holder = match wire::holder(guard.token().as_bytes()) {
             Holder::Tenure(label) => label,
             _ => HolderLabel::default(),

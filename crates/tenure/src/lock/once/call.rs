@@ -59,7 +59,7 @@ pub(super) struct Call<'a> {
 /// A run that is due.
 #[derive(Debug)]
 pub(super) struct Due {
-    period: u64,
+    pub(super) period: u64,
     attempt: u32,
     /// The result that a forced run replaces.
     pub(super) overridden: Option<JobRecord>,

@@ -52,7 +52,8 @@ impl Job {
         let name = RecordName::cron();
         let wall_us = unix_us(at);
         let record = self.stored.as_deref().map(|bytes| JobRecord::read(bytes).unwrap());
-        let read = RecordRead { record, wall_us, is_missing_somewhere: false, doubt: None };
+        let read =
+            RecordRead { record, wall_us, is_missing_somewhere: false, doubt: None, evicted: None };
         let call = Call::new(&key, period, &name, wall_us);
         let Ok(Continue(due)) = call.decide(&read) else { return };
         let token = FencingToken::new(wall_us).unwrap();

@@ -83,6 +83,8 @@ impl Lock {
     /// the lock. The servers remember in which period the job ran. If a single server loses its
     /// data, the job may run again. In a quorum, a server that has lost data in this period cannot
     /// show that the job has not run, so the call fails if too few of the others answer.
+    /// At a server that has evicted keys, a job without a record starts only if it is forced, or
+    /// within a minute of its scheduled time.
     ///
     /// # Errors
     ///

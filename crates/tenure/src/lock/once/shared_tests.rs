@@ -145,7 +145,7 @@ fn changed_period(period: &Period, word: &str, text: &str) -> Period {
 }
 
 const fn read_of(record: Option<JobRecord>, wall_us: u64) -> RecordRead {
-    RecordRead { record, wall_us, is_missing_somewhere: false, doubt: None }
+    RecordRead { record, wall_us, is_missing_somewhere: false, doubt: None, evicted: None }
 }
 
 /// What a call that holds the lock has decided.

@@ -279,7 +279,15 @@ impl LinkHandle {
 
 impl node::Link for LinkHandle {
     fn eviction_policy(&self) -> Option<String> {
-        self.read(|link| link.facts().eviction_policy())
+        self.read(Link::eviction_policy)
+    }
+
+    fn eviction_refusal(&self) -> Option<NodeError> {
+        self.read(|link| link.eviction_refusal(clock::now()))
+    }
+
+    fn evicted_record(&self) -> Option<NodeError> {
+        self.read(Link::evicted_record)
     }
 
     fn notifies_waiters(&self) -> bool {

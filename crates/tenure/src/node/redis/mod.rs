@@ -43,6 +43,8 @@
 //!   if it still reports a primary. `HELLO` is also the heartbeat of waiters and holders.
 //! * A demoted primary keeps its connections, while its address leads to the new one. After
 //!   `READONLY`, a new connection sends the refused requests again, once.
+//! * A server that evicts keys grants a lock that is held. So the link looks at `INFO`, and refuses
+//!   new acquisitions while there is evidence of that (`link/looks.rs`).
 //! * A server may refuse a feature only for a while. So every refusal expires (`link/facts.rs`).
 //! * A service or proxy may refuse `HELLO`, answer it in RESP2, or hang up. The requests pipelined
 //!   after it are answered or undone. The next connection sends `HELLO` alone and goes on in RESP2;

@@ -39,6 +39,8 @@ pub(super) struct RequestFields {
     /// The watched keys among those that this request renews. The server must be asked to track
     /// them again.
     pub(super) watched: Vec<LockKey>,
+    /// Whether the op is an acquisition that only restores the key of a valid lease.
+    pub(super) restores: bool,
     /// When the caller stops waiting. If only this client has delayed the request, the time limit
     /// restarts when the request is written.
     pub(super) deadline: Timestamp,
@@ -172,7 +174,17 @@ impl Request {
         let route = Route::default();
         let watched = Vec::new();
         let deadline = now + limit;
-        let fields = RequestFields { op, id, waiter, watched, deadline, limit, route, outcome };
+        let fields = RequestFields {
+            op,
+            id,
+            waiter,
+            watched,
+            restores: false,
+            deadline,
+            limit,
+            route,
+            outcome,
+        };
         (Self(Box::new(fields)), receipt)
     }
 
@@ -227,6 +239,11 @@ impl Request {
     /// yet to answer older requests.
     pub(super) fn is_new_work(&self) -> bool {
         matches!(self.op, Op::Acquire { .. } | Op::Clock)
+    }
+
+    /// Whether the op may give its caller a new lease because the lock looks free.
+    pub(super) fn begins_lease(&self) -> bool {
+        !self.restores && matches!(self.op.unchecked(), Op::Acquire { .. })
     }
 
     /// Whether the engine undoes the op if its outcome is unknown.

@@ -5,6 +5,7 @@
 mod advice;
 mod close;
 mod conclusions;
+mod eviction;
 mod frozen;
 mod hostile;
 mod late_answers;

@@ -44,7 +44,7 @@ impl Recipient for Voter {
     }
 
     fn send(&self, op: Op, limit: Duration) -> PendingReply {
-        self.voters.send(self.id, op, limit)
+        self.voters.send(self.id, op, false, limit)
     }
 }
 
@@ -141,7 +141,7 @@ impl Voters {
         request: R,
         limit: Duration,
     ) -> PendingAnswer<R> {
-        self.voter(id).ask(request, limit)
+        PendingAnswer::of(self.get(id), request, |op| self.send(id, op, R::RESTORES, limit))
     }
 
     /// Queues a request at every node.
@@ -178,14 +178,15 @@ impl Voters {
         errors.unwrap_or_else(|| self.error(NodeId(0), NodeErrorKind::Protocol).into())
     }
 
-    fn send(self: &Rc<Self>, id: NodeId, op: Op, limit: Duration) -> PendingReply {
+    fn send(self: &Rc<Self>, id: NodeId, op: Op, restores: bool, limit: Duration) -> PendingReply {
         let sent = clock::now();
         // If this node is a second address of another node's server, send only a request for the
         // clock. A release over it, for example, would leave no key for the first address to find.
         // The clock request still detects when the address starts to lead to a different server.
         let refusal = self.record(id, |record| record.is_counted()).err();
         let op = if refusal.is_some() { Op::Clock } else { op };
-        let call = self.get(id).call(op, limit);
+        let node = self.get(id);
+        let call = if restores { node.call_restoring(op, limit) } else { node.call(op, limit) };
         let voters = Rc::clone(self);
         Box::pin(async move {
             let answer = call.await;
@@ -256,11 +257,12 @@ impl Voters {
             MarkerUse::Reopen => {
                 let check = self.marker_check(id, longest, MarkerMode::Open);
                 let check = check.map(MarkerCheck::reopening);
-                (MarkerMode::Open, Some(self.send_checked(id, Op::Clock, check, limit)))
+                (MarkerMode::Open, Some(self.send_checked(id, Op::Clock, check, false, limit)))
             }
         };
         let (op, reader) = ReplyReader::of(self.get(id), request);
-        let call = self.send_checked(id, op, self.marker_check(id, longest, mode), limit);
+        let check = self.marker_check(id, longest, mode);
+        let call = self.send_checked(id, op, check, R::RESTORES, limit);
         let voters = Rc::clone(self);
         Box::pin(async move {
             let mut is_opened = false;
@@ -285,7 +287,7 @@ impl Voters {
         limit: Duration,
     ) -> Answering<bool> {
         let check = self.marker_check(id, span, MarkerMode::Peek);
-        let call = self.send_checked(id, Op::Clock, check, limit);
+        let call = self.send_checked(id, Op::Clock, check, false, limit);
         Box::pin(async move {
             matches!(call.await, Ok(Reply::Checked { eligibility: Eligibility::Eligible, .. }))
         })
@@ -300,11 +302,12 @@ impl Voters {
         id: NodeId,
         op: Op,
         check: Option<MarkerCheck>,
+        restores: bool,
         limit: Duration,
     ) -> PendingReply {
         match check {
-            Some(check) => self.send(id, op.checked(check), limit),
-            None => self.send(id, op, limit),
+            Some(check) => self.send(id, op.checked(check), restores, limit),
+            None => self.send(id, op, restores, limit),
         }
     }
 

@@ -15,7 +15,7 @@ use tenure_core::Timestamp;
 
 use crate::{
     error::{NodeError, NodeErrorKind},
-    event::{self, NodeWarning},
+    event,
     node::{
         ServerInstance,
         instance::ServerInfo,
@@ -93,7 +93,6 @@ pub(in crate::node::redis) struct ServerFacts {
     /// Whether the server refuses scripts that publish messages. A new connection does not reset
     /// this.
     refuses_messages: bool,
-    eviction_policy: Option<String>,
     /// The worst feature level that has been logged, so that each is logged only once.
     logged: Option<Level>,
     /// Whether the server has refused the batch script itself, and not just one of its keys.
@@ -200,20 +199,6 @@ impl ServerFacts {
 
     pub(super) fn regain_messages(&mut self) {
         self.refuses_messages = false;
-    }
-
-    pub(in crate::node::redis) fn eviction_policy(&self) -> Option<String> {
-        self.eviction_policy.clone()
-    }
-
-    /// Records the eviction policy that a new connection has read, and logs a warning if the policy
-    /// is new.
-    pub(super) fn set_eviction_policy(&mut self, node: &str, policy: Option<String>) {
-        let before = mem::replace(&mut self.eviction_policy, policy.clone());
-        if let Some(policy) = policy.filter(|policy| before.as_ref() != Some(policy)) {
-            let error_text = format!("its maxmemory-policy is {policy}; set it to noeviction");
-            event::node_warning(node, NodeWarning::Evicts, &error_text);
-        }
     }
 
     pub(super) fn set_notifications(&mut self, node: &str, feature: Feature, evidence: Evidence) {

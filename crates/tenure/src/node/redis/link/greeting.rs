@@ -1,11 +1,12 @@
 //! The first commands of a link's connection: after the handshake, they identify the server and end
 //! old connections.
 
-use std::{collections::VecDeque, sync::Arc};
+use std::{collections::VecDeque, mem, sync::Arc};
 
 use bytes::BytesMut;
 use tenure_core::{Timestamp, script::Answer};
 
+use super::looks::Look;
 use crate::{
     error::NodeError,
     node::{
@@ -32,8 +33,9 @@ pub(super) struct Accepted {
 
 /// The state of the first commands.
 ///
-/// `INFO` names the server instance and its eviction policy. After a broken connection, `CLIENT KILL
-/// ID` ends the old one on the server, so none of its commands can run later.
+/// `INFO server` names the server instance, and the first [`Look`] follows it. After a broken
+/// connection, `CLIENT KILL ID` ends the old one on the server, so none of its commands can run
+/// later.
 ///
 /// If the server refuses a `HELLO` that has commands pipelined after it, the link reconnects to use
 /// RESP2. It first waits for the answers to those commands, so that no outcome stays unknown.
@@ -52,6 +54,7 @@ pub(super) struct Greeting {
     wrong_kind: Option<NodeError>,
     peer: Option<Peer>,
     info: ServerInfo,
+    look: Look,
     /// Whether ops may be written before the replies arrive.
     is_eager: bool,
 }
@@ -59,7 +62,7 @@ pub(super) struct Greeting {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Step {
     Info,
-    Memory,
+    Look,
     /// Ends the connection with this client id.
     Kill(i64),
 }
@@ -90,6 +93,7 @@ impl Greeting {
             wrong_kind: None,
             peer: None,
             info: ServerInfo::default(),
+            look: Look::default(),
             // Do not pipeline with TLS. Its handshake uses up much of a short time limit, and a
             // sent op that times out can end the connection, so such an op might never succeed.
             is_eager: opening == Opening::Eager
@@ -116,8 +120,8 @@ impl Greeting {
     fn ask_info(&mut self, out: &mut BytesMut) {
         self.is_info_due = false;
         self.send(Step::Info, &[b"INFO", b"server"], out);
-        // Ask separately, since Redis 6 accepts only one section for each `INFO`.
-        self.send(Step::Memory, &[b"INFO", b"memory"], out);
+        Look::ask(out);
+        self.expected.push_back(Step::Look);
     }
 
     pub(super) fn handshake(&self) -> &Handshake {
@@ -177,6 +181,10 @@ impl Greeting {
         &self.info
     }
 
+    pub(super) fn take_look(&mut self) -> Look {
+        mem::take(&mut self.look)
+    }
+
     /// Handles the reply to the next of the first commands.
     pub(super) fn handle(
         &mut self,
@@ -194,13 +202,14 @@ impl Greeting {
             return;
         }
         let Some(step) = self.expected.pop_front() else { return };
-        if self.refusal().is_some() {
-            // Ignore the replies that follow a refused command.
+        if self.refusal().is_some() && step != Step::Look {
+            // Ignore the replies that follow a refused command. The look still counts, since the
+            // ops behind a refused `HELLO` may run.
             return;
         }
         match step {
             Step::Info => self.identify(&incoming, old, out),
-            Step::Memory => self.info.read_memory(text(&incoming).unwrap_or_default()),
+            Step::Look => self.look = Look::read(&incoming, &self.server),
             Step::Kill(client) => {
                 // Whatever count `CLIENT KILL` returns, the old connection is gone now.
                 let is_dead = matches!(incoming, Incoming::Reply(Answer::Int(_)));

@@ -20,6 +20,7 @@ mod greeting;
 mod idleness;
 mod in_flight;
 mod listener;
+mod looks;
 mod notifications;
 mod replication;
 mod requests;
@@ -38,6 +39,7 @@ use std::{
 use bytes::BytesMut;
 use tenure_core::{
     Channel, Entry, LockKey, Notification, Reply, Timestamp, Token,
+    eviction::Eviction,
     topology::{Redirection, Slot},
 };
 
@@ -49,6 +51,7 @@ use self::{
     greeting::{Accepted, Greeting, OldConnections},
     idleness::Idleness,
     in_flight::InFlight,
+    looks::Look,
     notifications::Notifications,
     replication::Replication,
     requests::Scripts,
@@ -347,6 +350,7 @@ struct LinkState {
     accepts_replica: bool,
     old: OldConnections,
     facts: ServerFacts,
+    eviction: Eviction,
     rtt: Rtt,
     /// When this process last resumed after being frozen or starved of CPU time.
     resumed: Timestamp,
@@ -370,6 +374,7 @@ impl LinkState {
             accepts_replica: false,
             old: OldConnections::default(),
             facts: ServerFacts::default(),
+            eviction: Eviction::default(),
             rtt: Rtt::default(),
             resumed: Timestamp::default(),
             measurements: Measurements::default(),
@@ -403,6 +408,8 @@ struct Session {
     /// When the server accepted the connection.
     accepted: Option<Timestamp>,
     in_flight: InFlight,
+    /// Whether `in_flight` has a look.
+    is_looking: bool,
     last_answer: LastAnswer,
     idleness: Idleness,
     time_outs: TimeOuts,
@@ -424,6 +431,7 @@ impl Session {
             greeting,
             accepted: None,
             in_flight: InFlight::default(),
+            is_looking: false,
             last_answer: LastAnswer::default(),
             idleness: Idleness::default(),
             time_outs: TimeOuts::default(),
@@ -457,6 +465,8 @@ enum Expected {
     Role,
     /// `EXISTS` for this lock's key, which also measures how long an answer takes.
     Measurement(LockKey),
+    /// `INFO`, for a look at the server.
+    Look,
     /// A login with new credentials.
     Login,
     /// A command about channels.
@@ -746,8 +756,13 @@ impl<'a> OpenLink<'a> {
         time_outs.record_reply();
         if !greeting.is_over() {
             greeting.handle(self.now, incoming, &mut self.link.old, out);
-            if greeting.is_over() && greeting.refusal().is_none() {
-                self.accept();
+            if greeting.is_over() && greeting.final_refusal().is_none() {
+                let is_accepted = greeting.refusal().is_none();
+                let look = greeting.take_look();
+                self.record_look(look);
+                if is_accepted {
+                    self.accept();
+                }
             }
             return Ok(());
         }
@@ -784,6 +799,7 @@ impl<'a> OpenLink<'a> {
                 self.check_test_message();
                 self.handle_role(&incoming);
             }
+            Expected::Look => self.record_look(Look::read(&incoming, &self.link.server)),
             Expected::Login => {
                 if let Incoming::Error(error_text) = incoming {
                     self.session.refused_login = Some(self.link.server.refusal(&error_text));
@@ -800,11 +816,7 @@ impl<'a> OpenLink<'a> {
 
     /// Records that the server has accepted the connection.
     fn accept(&mut self) {
-        let greeting = &self.session.greeting;
-        let info = greeting.server_info();
-        self.link.facts.record_instance(info);
-        let policy = info.eviction_policy.clone();
-        self.link.facts.set_eviction_policy(&self.link.server.name, policy);
+        self.link.facts.record_instance(self.session.greeting.server_info());
         self.link.notify(Notice::StatusChanged);
         self.session.accepted = Some(self.now);
         if self.link.was_interrupted {

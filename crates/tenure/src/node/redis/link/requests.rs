@@ -98,6 +98,16 @@ impl OpenLink<'_> {
                 held.push_back(request);
                 continue;
             }
+            self.look_before(&request);
+            if let Some(refusal) = self.eviction_refusal(&request) {
+                // Let a look that is under way decide, since the server may have room again.
+                if self.awaits_look() {
+                    held.push_back(request);
+                } else {
+                    self.link.fail(request, refusal);
+                }
+                continue;
+            }
             self.add_waiter_info(&mut request);
             let is_shared = may_batch && request.may_share_script();
             let slot = if is_shared { self.slot_of(request.op.first_key()) } else { None };
@@ -303,6 +313,9 @@ impl OpenLink<'_> {
                 Reply::Held(_) => self.resend_to_primary(request, error),
                 _ => self.link.fail(request, error.maybe_applied()),
             };
+        }
+        if let Some(error) = self.untrusted_grant(&request, &reply) {
+            return self.link.fail(request, error);
         }
         match (&reply, &request.op) {
             (Reply::Held(held), _)

@@ -175,7 +175,7 @@ fn renew(name: &str) -> Op {
     Op::Renew(vec![RenewRequest { key: key(name), token: token(), ttl: ttl(), retention: None }])
 }
 
-const GREETING: [&str; 3] = ["HELLO 3 SETNAME tenure", "INFO server", "INFO memory"];
+const GREETING: [&str; 3] = ["HELLO 3 SETNAME tenure", "INFO server", "INFO"];
 
 #[test]
 fn without_a_login_the_first_request_travels_with_hello() {

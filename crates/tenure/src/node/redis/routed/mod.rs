@@ -133,6 +133,7 @@ impl RedisNode {
         &self,
         op: Op,
         waiter: Option<(Rc<QueueWaiter>, RetryContext)>,
+        restores: bool,
         limit: Duration,
     ) -> PendingReply {
         let id = self.next_request_id.replace(self.next_request_id.get() + 1);
@@ -142,7 +143,8 @@ impl RedisNode {
         if matches!(op.unchecked(), Op::Renew(_)) {
             self.context.credentials.note_renewal(began, limit);
         }
-        let (request, receipt) = Request::new(op, id, waiter, began, limit);
+        let (mut request, receipt) = Request::new(op, id, waiter, began, limit);
+        request.restores = restores;
         self.dispatch(request);
         let node = Weak::clone(&self.me);
         let name = Arc::clone(&self.name);
@@ -323,7 +325,11 @@ impl Node for RedisNode {
     }
 
     fn call(&self, op: Op, limit: Duration) -> PendingReply {
-        self.enqueue(op, None, limit)
+        self.enqueue(op, None, false, limit)
+    }
+
+    fn call_restoring(&self, op: Op, limit: Duration) -> PendingReply {
+        self.enqueue(op, None, true, limit)
     }
 
     fn call_waiting(
@@ -333,7 +339,7 @@ impl Node for RedisNode {
         context: RetryContext,
         limit: Duration,
     ) -> PendingReply {
-        self.enqueue(op, Some((Rc::clone(waiter), context)), limit)
+        self.enqueue(op, Some((Rc::clone(waiter), context)), false, limit)
     }
 
     fn send_data(self: Rc<Self>, attempt: DataAttempt) -> PendingData {

@@ -1,0 +1,157 @@
+//! Looks at the server: `INFO`, and what follows from its reply.
+//!
+//! The greeting has the first look. A later one is written ahead of a request that leaves anyway,
+//! so it costs no round trip, and is answered before that request. Each rule that needs `INFO` says
+//! in `look_before` when a look is due, and gets the reply in `record_look`.
+
+use bytes::BytesMut;
+use tenure_core::{
+    Op, Reply, Timestamp,
+    eviction::{Eviction, Pressure},
+    script::Answer,
+};
+
+use super::{Expected, Link, LinkState, OpenLink};
+use crate::{
+    error::{NodeError, NodeErrorKind, Remedy},
+    event::{self, NodeWarning},
+    node::redis::{
+        request::Request,
+        resp::{self, Incoming},
+        server::Server,
+    },
+};
+
+/// The result of a look.
+#[derive(Debug)]
+pub(super) enum Look {
+    /// The reply, which is empty if the server hides `INFO` or was not asked.
+    Seen(String),
+    /// A transient error, which says nothing about the server.
+    Failed,
+}
+
+impl Default for Look {
+    fn default() -> Self {
+        Self::Seen(String::new())
+    }
+}
+
+impl Look {
+    /// Writes the command. It names no section, since Redis 6 accepts only one.
+    pub(super) fn ask(out: &mut BytesMut) {
+        resp::encode(out, &[b"INFO"]);
+    }
+
+    pub(super) fn read(reply: &Incoming, server: &Server) -> Self {
+        match reply {
+            // Skip what is not UTF-8, such as a part of the path of the server's configuration.
+            Incoming::Reply(Answer::Bytes(text)) => {
+                Self::Seen(text.utf8_chunks().map(|chunk| chunk.valid()).collect())
+            }
+            Incoming::Error(text) if server.refusal(text).is_retryable() => Self::Failed,
+            _ => Self::default(),
+        }
+    }
+}
+
+impl Link {
+    pub(in crate::node::redis) fn eviction_policy(&self) -> Option<String> {
+        self.state.eviction.policy().map(str::to_owned)
+    }
+
+    /// Why no new lock may be taken at this server now, if it evicts keys.
+    pub(in crate::node::redis) fn eviction_refusal(&self, now: Timestamp) -> Option<NodeError> {
+        self.state.eviction_refusal(now)
+    }
+
+    /// The error for a job without a record, if this server may have evicted that.
+    pub(in crate::node::redis) fn evicted_record(&self) -> Option<NodeError> {
+        let eviction = self.state.heeded_eviction().filter(|it| it.has_evicted())?;
+        let error = self.state.server.error(NodeErrorKind::OutOfMemory);
+        let error = error.reworded(Some(HAS_EVICTED), JOB_ADVICE);
+        let cause = format!("its maxmemory-policy is {}", eviction.policy()?);
+        Some(error.with_source(cause).remedied_by(Remedy::ChangeSetting))
+    }
+}
+
+impl LinkState {
+    /// What is known about evictions, unless the address has `?eviction=accept`.
+    fn heeded_eviction(&self) -> Option<&Eviction> {
+        (!self.server.address.accepts_eviction).then_some(&self.eviction)
+    }
+
+    fn eviction_refusal(&self, now: Timestamp) -> Option<NodeError> {
+        let cause = match self.heeded_eviction()?.pressure(now)? {
+            Pressure::Full => "it uses over 90 % of its maxmemory",
+            Pressure::Rising => "it has evicted some within the last minute",
+        };
+        let error = self.server.error(NodeErrorKind::OutOfMemory);
+        Some(error.reworded(Some(EVICTS), LOCK_ADVICE).with_source(cause))
+    }
+}
+
+impl OpenLink<'_> {
+    /// Writes a look ahead of this request, if one is due. A release gets none, since a program
+    /// that exits would have to wait for the reply.
+    pub(super) fn look_before(&mut self, request: &Request) {
+        if self.awaits_look() || matches!(request.op, Op::Release { .. }) {
+            return;
+        }
+        let reads_job = matches!(request.op, Op::ReadRecord(_));
+        if self.link.heeded_eviction().is_some_and(|it| it.is_look_due(self.now, reads_job)) {
+            Look::ask(&mut self.session.out);
+            self.session.in_flight.push(Expected::Look);
+            self.session.is_looking = true;
+        }
+    }
+
+    /// Whether the reply to a look is still to come.
+    pub(super) fn awaits_look(&self) -> bool {
+        self.session.is_looking || !self.session.greeting.is_over()
+    }
+
+    /// Gives a look to the rules, and logs a warning if it shows a new policy that evicts.
+    pub(super) fn record_look(&mut self, look: Look) {
+        self.session.is_looking = false;
+        let LinkState { eviction, server, .. } = &mut *self.link;
+        let Look::Seen(reply) = look else { return eviction.record_failed_look(self.now) };
+        let before = eviction.policy().map(str::to_owned);
+        eviction.record_look(self.now, &reply);
+        if let Some(policy) = eviction.policy().filter(|it| before.as_deref() != Some(it)) {
+            let error_text = format!("its maxmemory-policy is {policy}; set it to noeviction");
+            event::node_warning(&server.name, NodeWarning::Evicts, &error_text);
+        }
+    }
+
+    /// Why this request may not take its lock, by the last look.
+    pub(super) fn eviction_refusal(&self, request: &Request) -> Option<NodeError> {
+        if !request.begins_lease() {
+            return None;
+        }
+        self.link.eviction_refusal(self.now)
+    }
+
+    /// The error that replaces a grant, if the look ahead of its request has shown that the server
+    /// evicts keys. The error makes the engine undo the grant.
+    pub(super) fn untrusted_grant(&self, request: &Request, reply: &Reply) -> Option<NodeError> {
+        let refusal = self.eviction_refusal(request)?;
+        is_grant(reply).then(|| refusal.maybe_applied())
+    }
+}
+
+fn is_grant(reply: &Reply) -> bool {
+    match reply {
+        Reply::Checked { reply, .. } | Reply::Voted { reply, .. } => is_grant(reply),
+        reply => matches!(reply, Reply::Granted(_) | Reply::Shared { .. }),
+    }
+}
+
+const EVICTS: &str = "is out of memory and evicts keys, so it could grant a lock that is held";
+const LOCK_ADVICE: &str = "set its maxmemory-policy to noeviction, use another server, or take \
+                           the risk with ?eviction=accept";
+
+const HAS_EVICTED: &str = "has evicted keys, perhaps the job's record";
+const JOB_ADVICE: &str = "force the job if it has not run; for later runs, set maxmemory-policy \
+                          to noeviction, use another server, or take the risk with \
+                          ?eviction=accept";
