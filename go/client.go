@@ -89,6 +89,7 @@ func (c *Client) startAtPrimary(given redis.UniversalOptions) {
 		SentinelConnector: connect.NewSentinelConnector(c.links(maxLimit), &given),
 		Logger:            c.logger,
 		AvoidsBatches:     c.avoidsBatches,
+		AcceptsEviction:   c.acceptsEviction,
 		Replicas:          c.replicas,
 		MaxConnections:    c.maxConnections,
 		SharesDataFrom:    transport.SharesDataFrom,

@@ -24,6 +24,8 @@ type jobCall struct {
 	called time.Time
 	// read is the latest answer about the job's record.
 	read wire.Reading
+	// mayBeEvicted says that this answer has no record, and that the server has evicted keys.
+	mayBeEvicted bool
 	// withdrawal is the record with which this call has last tried to take back a start, or nil.
 	withdrawal *wire.Record
 	// started is set once the call has the outcome JobRan.
@@ -119,6 +121,7 @@ func (c *jobCall) readRecord(ctx context.Context) error {
 		return l.failure(beginningJob, ErrUnavailable, fmt.Errorf("its record could not be read: %w", err))
 	}
 	c.read = *result.Reading
+	c.mayBeEvicted = result.HasEvicted && c.read.Record == nil
 	if c.called.IsZero() {
 		c.called = c.read.Now.Add(-waited)
 	}
@@ -139,7 +142,7 @@ func (c *jobCall) readDueRun(ctx context.Context) (*job.Due, error) {
 	if err != nil {
 		return nil, c.lock.failure(beginningJob, ErrInvalid, err)
 	}
-	return due, nil
+	return due, c.ruleOutEviction(due)
 }
 
 // settled returns the outcome of a period in which no run is due, and none is alive.

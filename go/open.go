@@ -226,11 +226,12 @@ func openVoters(endpoints []endpoint, more []ClientOption) (c *Client, err error
 			return nil, fmt.Errorf("tenure: %w: %s is listed twice; a quorum needs independent servers", ErrInvalid, address)
 		}
 		config := transport.Config{
-			Addrs:          server.options.Addrs,
-			Connector:      connect.NewConnector(c.links(transport.MaxBacklog)),
-			Logger:         c.logger,
-			AvoidsBatches:  true,
-			MaxConnections: c.maxConnections,
+			Addrs:           server.options.Addrs,
+			Connector:       connect.NewConnector(c.links(transport.MaxBacklog)),
+			Logger:          c.logger,
+			AvoidsBatches:   true,
+			AcceptsEviction: c.acceptsEviction,
+			MaxConnections:  c.maxConnections,
 		}
 		configs = append(configs, quorum.ServerConfig{Config: config, Database: server.options.DB, IsDurable: server.isDurable})
 	}
@@ -239,8 +240,9 @@ func openVoters(endpoints []endpoint, more []ClientOption) (c *Client, err error
 }
 
 // OpenURL is [Open] for one primary at redis://USER:PASSWORD@HOST:PORT/DATABASE, at rediss:// for TLS,
-// or at unix:///PATH. Only the host is required. The parameters replicas=N and batch=no stand for
-// [WithReplicas] and [WithoutBatches]. Those of [redis.ParseURL] count as options do in [OpenLike].
+// or at unix:///PATH. Only the host is required. The parameters replicas=N, batch=no and eviction=accept stand for
+// [WithReplicas], [WithoutBatches] and [WithEvictionAccepted]. Those of [redis.ParseURL] count as options do in
+// [OpenLike].
 //
 // valkey:// and valkeys:// stand for redis:// and rediss://. White space and a pair of quotes around a URL are ignored.
 //
@@ -336,7 +338,7 @@ func parseURL(address string) (endpoint, error) {
 		// Refuse an unknown parameter: ignoring one, such as a key prefix, could give a lock two holders. Leave out the
 		// error of go-redis, since it may quote a part of the password.
 		return endpoint{}, fmt.Errorf("tenure: %w: the URL has %s; it may have replicas=N, batch=no, durable=yes, "+
-			"and what redis.ParseURL of go-redis %s accepts", ErrInvalid, describeRefused(parameters), redis.Version())
+			"eviction=accept, and what redis.ParseURL of go-redis %s accepts", ErrInvalid, describeRefused(parameters), redis.Version())
 	}
 	server := endpointOf(given)
 	server.own = append(server.own, options...)
@@ -375,8 +377,8 @@ func takeDurable(parameters url.Values) bool {
 	return value == "yes"
 }
 
-// takeOwnParameters removes tenure's parameters replicas and batch, if their values are valid, and returns them as
-// options.
+// takeOwnParameters removes tenure's parameters replicas, batch and eviction, if their values are valid, and returns
+// them as options.
 func takeOwnParameters(parameters url.Values) (options []ClientOption) {
 	if count, err := strconv.Atoi(strings.Join(parameters["replicas"], ",")); err == nil {
 		options = append(options, WithReplicas(count))
@@ -385,6 +387,10 @@ func takeOwnParameters(parameters url.Values) (options []ClientOption) {
 	if slices.Equal(parameters["batch"], []string{"no"}) {
 		options = append(options, WithoutBatches())
 		parameters.Del("batch")
+	}
+	if slices.Equal(parameters["eviction"], []string{"accept"}) {
+		options = append(options, WithEvictionAccepted())
+		parameters.Del("eviction")
 	}
 	return options
 }

@@ -33,6 +33,12 @@ func WithReplicas(count int) ClientOption {
 	return func(c *Client) { c.replicas = count }
 }
 
+// WithEvictionAccepted lets the client take locks and start jobs at a server that is evicting keys. A lock may then get
+// a second holder, and a job may run twice. By default, such calls return [ErrUnavailable].
+func WithEvictionAccepted() ClientOption {
+	return func(c *Client) { c.acceptsEviction = true }
+}
+
 // WithoutBatches gives each request a script of its own, and each call of [Data] a connection of its own. Use it
 // behind a proxy that shards keys, yet passes for a single server.
 func WithoutBatches() ClientOption {
@@ -60,13 +66,14 @@ type settings struct {
 	options redis.Options
 	// newNodeClient is the custom NewClient of the cluster client given to [OpenLike], which gives each node its own
 	// options. It is otherwise nil.
-	newNodeClient func(*redis.Options) *redis.Client
-	logger        *slog.Logger
-	metrics       *Metrics
-	hooks         []func(*redis.Client)
-	isCluster     bool
-	avoidsBatches bool
-	replicas      int
+	newNodeClient   func(*redis.Options) *redis.Client
+	logger          *slog.Logger
+	metrics         *Metrics
+	hooks           []func(*redis.Client)
+	isCluster       bool
+	avoidsBatches   bool
+	acceptsEviction bool
+	replicas        int
 	// maxConnections limits the total number of connections that carry attempts, releases and renewals to one primary.
 	maxConnections int
 }

@@ -153,3 +153,15 @@ func TestALostLockEndsTheWorkOnMiniredis(t *testing.T) {
 	})
 	expect(t, err, tenure.ErrLost)
 }
+
+func TestAJobRunsOnceOnMiniredis(t *testing.T) {
+	lock := open(t, miniredis.RunT(t)).Lock("migrate", options)
+	work := func(context.Context, *tenure.JobRun) error { return nil }
+	for _, wanted := range []tenure.JobOutcome{tenure.JobRan, tenure.JobDone} {
+		outcome, err := lock.Once(t.Context(), tenure.Period{Name: "v7"}, 0, work)
+		expect(t, err, nil)
+		if outcome != wanted {
+			t.Fatalf("got the outcome %v, want %v", outcome, wanted)
+		}
+	}
+}

@@ -46,6 +46,8 @@ type endpoint struct {
 	lastLogin atomic.Pointer[credentials]
 	// hasAnswered says that the server has replied to the first command of some link, if only with an error.
 	hasAnswered atomic.Bool
+	// hangsUpOnExtra says that [Link.Hello] must send no further command with HELLO.
+	hangsUpOnExtra atomic.Bool
 }
 
 // NewConnector returns a connector for primaries and the nodes of a cluster.

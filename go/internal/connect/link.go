@@ -45,6 +45,8 @@ type Link struct {
 	hasDialFailed atomic.Bool
 	// hasFailed says that the login has ended without success.
 	hasFailed atomic.Bool
+	// isWithoutHello says that the server has refused the HELLO of go-redis.
+	isWithoutHello atomic.Bool
 	// greeting is the server's error reply to the HELLO of go-redis, which go-redis itself ignores. It explains why a
 	// server hangs up in protected mode or with too many clients.
 	greeting atomic.Pointer[error]

@@ -24,9 +24,19 @@ const (
 
 // Hello logs in at a server for locks, and returns its reply to HELLO. It refuses a sentinel. The reply is empty if the
 // server lacks HELLO.
-func (l *Link) Hello(ctx context.Context) (*redis.Cmd, error) {
+//
+// The extra command, which may be nil, shares the round trip. It is left out, and gets no reply, once a server without
+// HELLO has hung up on it, as a proxy may.
+func (l *Link) Hello(ctx context.Context, extra *redis.Cmd) (*redis.Cmd, error) {
 	hello := redis.NewCmd(ctx, "hello", "2")
-	if err := l.RoundTrip(ctx, hello); err != nil {
+	commands := []*redis.Cmd{hello}
+	if extra != nil && !l.endpoint.hangsUpOnExtra.Load() {
+		commands = append(commands, extra)
+	}
+	if err := l.RoundTrip(ctx, commands...); err != nil {
+		if l.isWithoutHello.Load() && l.stage.Load() == loggedIn {
+			l.endpoint.hangsUpOnExtra.Store(true)
+		}
 		return nil, err
 	}
 	fields, err := hello.Result()
@@ -165,6 +175,9 @@ func (w witness) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
 		err := next(ctx, command)
 		if isGreeting && (err == nil || wire.IsRefusal(err)) {
 			w.link.endpoint.hasAnswered.Store(true)
+		}
+		if isGreeting && wire.IsRefusal(err) {
+			w.link.isWithoutHello.Store(true)
 		}
 		if isGreeting && wire.IsRefusal(err) && !lacksHello(err) {
 			refusal := err

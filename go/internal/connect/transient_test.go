@@ -64,7 +64,7 @@ func (p *dualPort) greet(t *testing.T, connector *connect.Connector, reply strin
 	p.reply.Store(reply)
 	link := connector.NewLink(p.address)
 	defer link.Close()
-	_, err := link.Hello(deadline(t))
+	_, err := link.Hello(deadline(t), nil)
 	return err
 }
 

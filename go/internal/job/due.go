@@ -152,6 +152,9 @@ func resultOf(record *wire.Record) *wire.Record {
 	return record
 }
 
+// Scheduled returns the time that the run is for. It is zero for a named period.
+func (d *Due) Scheduled() time.Time { return d.Periods.Scheduled(d.period) }
+
 // Start returns the record of the run's start. The holder is a percent-encoded label.
 func (d *Due) Start(fencingToken int64, holder string) wire.Record {
 	return wire.Record{

@@ -122,6 +122,7 @@ func (c *claim) askForKey(server int, ttl, limit time.Duration, done func(reply)
 	request := c.terms
 	request.Step = wire.CheckedAcquire
 	request.TTL = ttl
+	request.Restores = c.isHeld
 	c.serverStates[server].isAsked = true
 	c.ask(server, request, limit, func(r reply) {
 		c.serverStates[server].isAsked = false

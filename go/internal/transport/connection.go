@@ -79,7 +79,7 @@ func (c *connection) open(ctx context.Context) error {
 	defer stop()
 
 	began := time.Now()
-	hello, err := c.server.Hello(ctx)
+	hello, err := c.greet(ctx)
 	if err != nil {
 		return err
 	}

@@ -76,12 +76,19 @@ func (c *connection) send(requests []*request) []*call {
 	if err == nil && len(requests) > 1 {
 		err = p.probe(ctx)
 	}
+	if err == nil {
+		err = p.refreshRefusal(ctx, requests)
+	}
 
 	calls := make([]*call, 0, len(requests))
+	var refused []*call
+	refusal := c.node.evictionRefusal()
 	now := time.Now()
 	for _, r := range requests {
 		if err != nil {
 			calls = append(calls, &call{request: r, err: err})
+		} else if refusal != nil && r.beginsLease() {
+			refused = append(refused, &call{request: r, err: refusal})
 		} else if r.enqueue(now) {
 			r.runID = c.runID
 			calls = append(calls, c.newCall(r))
@@ -103,7 +110,8 @@ func (c *connection) send(requests []*request) []*call {
 	if c.isOpen && slices.ContainsFunc(calls, func(call *call) bool { return c.node.isStale(call.err) }) {
 		c.node.distrust(c)
 	}
-	return calls
+	c.node.distrustGrants(calls)
+	return append(calls, refused...)
 }
 
 // open connects and logs in. It goes on beyond the requests' time limits, since later requests need the connection too.
@@ -176,6 +184,11 @@ func (p pipeline) eval(ctx context.Context, calls []*call) {
 // exchange makes one round trip, and gives each call its reply or its error.
 func (p pipeline) exchange(ctx context.Context, calls []*call) {
 	commands := make([]*redis.Cmd, 0, len(calls)+2)
+	var look *redis.Cmd
+	if p.isLookDue(calls) {
+		look = newLook(ctx)
+		commands = append(commands, look)
+	}
 	for _, call := range calls {
 		if call.request != nil && call.request.isAsking {
 			commands = append(commands, redis.NewCmd(ctx, "asking"))
@@ -199,10 +212,14 @@ func (p pipeline) exchange(ctx context.Context, calls []*call) {
 	if err == nil && hello != nil {
 		err = p.checkRole(hello)
 	}
+	hasEvicted := err == nil && look != nil && p.node.recordLook(look).HasEvicted()
 	for _, call := range calls {
 		call.err = err
 		if err == nil {
 			call.err = call.read()
+		}
+		if call.readsJob() {
+			call.request.hasEvicted = hasEvicted
 		}
 	}
 	if wait == nil {

@@ -22,6 +22,7 @@ type Config struct {
 	Connector, SentinelConnector *connect.Connector
 	Logger                       *slog.Logger
 	AvoidsBatches                bool
+	AcceptsEviction              bool
 	Replicas                     int
 	// MaxConnections limits the connections that carry attempts, releases and renewals to one primary, taken together.
 	MaxConnections int

@@ -24,6 +24,9 @@ type Checked struct {
 	TTL   time.Duration
 	// FencingToken is the one to propose or to confirm.
 	FencingToken int64
+	// Restores says that an acquisition only gives the server the missing key of a valid lease. The server never sees
+	// this field. It lets the request through to a server that evicts keys.
+	Restores bool
 
 	// MaxTTL is the longest TTL of a lock that the server may have forgotten.
 	MaxTTL    time.Duration

@@ -67,12 +67,12 @@ func nodeAddress(host, port, origin string) string {
 
 // ReadClusterInfo reads the reply to CLUSTER INFO.
 func ReadClusterInfo(reply any) (isOK bool, epoch int64, hasEpoch bool) {
-	text := infoField(reply, "cluster_current_epoch")
-	return infoField(reply, "cluster_state") == "ok", parseNumber(text), text != ""
+	text := InfoField(reply, "cluster_current_epoch")
+	return InfoField(reply, "cluster_state") == "ok", parseNumber(text), text != ""
 }
 
-// infoField looks up a line of the form name:value.
-func infoField(reply any, name string) string {
+// InfoField looks up a line of the form name:value.
+func InfoField(reply any, name string) string {
 	text, _ := reply.(string)
 	for line := range strings.Lines(text) {
 		if value, found := strings.CutPrefix(line, name+":"); found {

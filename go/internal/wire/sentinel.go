@@ -63,7 +63,7 @@ func readMonitored(reply any) Monitored {
 }
 
 // ReadRunID reads the reply to INFO server. It returns nothing if the server does not show its run id.
-func ReadRunID(reply any) string { return infoField(reply, "run_id") }
+func ReadRunID(reply any) string { return InfoField(reply, "run_id") }
 
 // IsSwitchOf reports whether a message on +switch-master is about the primary with this name.
 func IsSwitchOf(masterName, payload string) bool { return strings.HasPrefix(payload, masterName+" ") }

@@ -1,0 +1,162 @@
+package transport
+
+// Looks at a primary: INFO, and what follows from its reply.
+//
+// Each connection has a look with its HELLO. A later one leads a pipeline that leaves anyway, so it costs no round
+// trip. Each rule that needs INFO says in isLookDue when a look is due, and gets the reply in recordLook.
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/redis/go-redis/v9"
+
+	"example.com/tenure/internal/clock"
+	"example.com/tenure/internal/eviction"
+	"example.com/tenure/internal/wire"
+)
+
+// looks has what the looks at one primary have shown.
+type looks struct {
+	// areNeeded spares the requests to a trusted server the mutex and the clock.
+	areNeeded atomic.Bool
+
+	mu       sync.Mutex
+	eviction eviction.State
+}
+
+func (l *looks) state() eviction.State {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.eviction
+}
+
+// newLook returns the command of a look. It names no section, since Redis 6 accepts only one.
+func newLook(ctx context.Context) *redis.Cmd { return redis.NewCmd(ctx, "info") }
+
+// greet logs in, with a first look, and returns the reply to HELLO.
+func (c *connection) greet(ctx context.Context) (*redis.Cmd, error) {
+	if c.node.transport.AcceptsEviction {
+		return c.server.Hello(ctx, nil)
+	}
+	look := newLook(ctx)
+	hello, err := c.server.Hello(ctx, look)
+	if err == nil && !wire.ReadGreeting(hello.Val()).IsReplica {
+		c.node.recordLook(look)
+	}
+	return hello, err
+}
+
+// isLookDue reports whether a look must precede these calls. Releases get none, since no reply would change them.
+func (p pipeline) isLookDue(calls []*call) bool {
+	if !p.node.looks.areNeeded.Load() || p.lane == releases || p.isCheck {
+		return false
+	}
+	return p.node.looks.state().IsLookDue(clock.Now(), slices.ContainsFunc(calls, (*call).readsJob))
+}
+
+func (c *call) readsJob() bool {
+	if c.request == nil {
+		return false
+	}
+	_, isRead := c.request.body.(wire.ReadRecord)
+	return isRead
+}
+
+// recordLook gives the reply of a look to the rules, and returns what they then know. It warns when locks begin to be
+// refused, since a call that waits shows no error.
+func (n *node) recordLook(look *redis.Cmd) eviction.State {
+	l := &n.looks
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := clock.Now()
+	before := l.eviction.Pressure(now)
+	if wire.IsPassingRefusal(look.Err()) {
+		l.eviction.RecordFailedLook(now)
+	} else {
+		l.eviction.RecordLook(now, look.Val())
+	}
+	l.areNeeded.Store(l.eviction.NeedsLooks())
+	if pressure := l.eviction.Pressure(now); before == eviction.None && pressure != eviction.None {
+		// Log from a new goroutine, since a log handler may block.
+		n.transport.tasks.Start(func() {
+			n.transport.Logger.Warn("tenure: new locks are refused", "error", evicting{n.address, pressure})
+		})
+	}
+	return l.eviction
+}
+
+// evictionRefusal returns why no new lock may be taken at this primary now, or nil.
+func (n *node) evictionRefusal() error {
+	if !n.looks.areNeeded.Load() {
+		return nil
+	}
+	if pressure := n.looks.state().Pressure(clock.Now()); pressure != eviction.None {
+		return evicting{n.address, pressure}
+	}
+	return nil
+}
+
+// IsEvicting reports whether new acquisitions are refused at the primary of this key, because that evicts keys.
+func (t *Transport) IsEvicting(key string) bool {
+	primary := t.directory.primaryOf(key)
+	return primary != nil && primary.evictionRefusal() != nil
+}
+
+// refreshRefusal makes a look in a round trip of its own, if an old one would refuse some of these requests. The server
+// may have room again.
+func (p pipeline) refreshRefusal(ctx context.Context, requests []*request) error {
+	if p.node.evictionRefusal() == nil || !p.isLookDue(nil) || !slices.ContainsFunc(requests, (*request).beginsLease) {
+		return nil
+	}
+	look := newLook(ctx)
+	err := p.roundTrip(ctx, look)
+	if err == nil {
+		p.node.recordLook(look)
+	}
+	return err
+}
+
+// distrustGrants fails the new grants among the calls, if the look ahead of them has shown that the server evicts keys.
+// Their outcome is then unknown, so their callers undo them.
+func (n *node) distrustGrants(calls []*call) {
+	refusal := n.evictionRefusal()
+	if refusal == nil {
+		return
+	}
+	for _, call := range calls {
+		if call.err == nil && call.answer.Kind == wire.Granted && call.request.beginsLease() {
+			call.err = refusal
+		}
+	}
+}
+
+// beginsLease reports whether the request may give its caller a new lease because the lock looks free.
+func (r *request) beginsLease() bool {
+	switch body := r.body.(type) {
+	case wire.Acquire:
+		return true
+	case wire.Checked:
+		return body.Step == wire.CheckedAcquire && !body.Restores
+	default:
+		return false
+	}
+}
+
+// evicting is the error of an acquisition at a server that evicts keys.
+type evicting struct {
+	address  string
+	pressure eviction.Pressure
+}
+
+func (e evicting) Error() string {
+	return fmt.Sprintf("%s is out of memory and evicts keys, so it could grant a lock that is held: %s; %s",
+		e.address, e.pressure, EvictionAdvice)
+}
+
+// EvictionAdvice says how to end the refusals at a server that evicts keys.
+const EvictionAdvice = "set its maxmemory-policy to noeviction, use another server, or take the risk with " +
+	"WithEvictionAccepted or eviction=accept"
