@@ -105,7 +105,7 @@ function withoutReplaced(copied: RedisSettings, own: Fields): RedisSettings {
 
 /**
  * Merges the settings of several servers into those of a quorum. Each address gets its server's
- * login. All other settings must be equal.
+ * login and `eviction`. All other settings must be equal.
  */
 function ofQuorum(servers: RedisSettings[]): RedisSettings {
   const prefixes = servers.map(({ options }) =>
@@ -119,8 +119,8 @@ function ofQuorum(servers: RedisSettings[]): RedisSettings {
       const why = "a quorum has one function for all servers; give fromRedis `credentials`";
       throw invalid("credentialsProvider", why);
     }
-    const login = ["username", "password"].filter((name) => options[name] !== undefined);
-    const query = login.map((name) => `&${name}=${encodeURIComponent(text(name, options[name]))}`);
+    const own = ["username", "password", "eviction"].filter((name) => options[name] !== undefined);
+    const query = own.map((name) => `&${name}=${encodeURIComponent(text(name, options[name]))}`);
     return address + query.join("");
   });
   const allTls = servers.map(({ options }) => options.tls);

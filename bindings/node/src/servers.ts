@@ -50,12 +50,17 @@ export interface ServerOptions {
    * a grant or commit.
    */
   replicas?: number | undefined;
+  /**
+   * With `"accept"`, locks and jobs go on at a server that is evicting keys, as with
+   * `?eviction=accept` in the address. A lock may then get a second holder, and a job may run twice.
+   */
+  eviction?: "accept" | undefined;
   /** Certificates and keys from memory. The address must begin with `rediss`. */
   tls?: TlsOptions | undefined;
 }
 
 /** The checked address, login and TLS settings, as the addon takes them. @internal */
-export interface ServerSettings extends Omit<ServerOptions, "replicas" | "tls"> {
+export interface ServerSettings extends Omit<ServerOptions, "replicas" | "eviction" | "tls"> {
   address: string;
   tls: TlsSettings;
 }
@@ -78,6 +83,7 @@ export const SERVER_OPTIONS = [
   "sentinelUsername",
   "sentinelPassword",
   "replicas",
+  "eviction",
   "tls",
 ];
 
@@ -94,7 +100,7 @@ const MAY_HAVE_TLS = /(rediss|valkeys)[a-z+-]*:\/\/|[?&](ssl|tls)=/i;
 export function serverSettings(address: unknown, options: Record<string, unknown>): ServerSettings {
   const addresses: unknown[] = Array.isArray(address) ? address : [address];
   const settings: ServerSettings = {
-    address: joined(addresses.map((one) => withReplicas(addressOf(one), options.replicas))),
+    address: joined(addresses.map((one) => withParameters(addressOf(one), options))),
     username: unlessEmpty("username", options.username),
     password: unlessEmpty("password", options.password),
     sentinelUsername: unlessEmpty("sentinelUsername", options.sentinelUsername),
@@ -128,17 +134,24 @@ function addressOf(given: unknown): string {
 }
 
 /**
- * Adds `replicas=N` to the address, unless it is that of a store, which has no replicas. The
- * library checks N.
+ * Adds the options `replicas` and `eviction` to the address, unless it is that of a store, which
+ * needs neither. The library checks their values.
  */
-function withReplicas(address: string, replicas: unknown): string {
-  if (replicas !== undefined && typeof replicas !== "number") {
-    throw wrongType("replicas", "a number", replicas);
+function withParameters(address: string, { replicas, eviction }: Record<string, unknown>): string {
+  const parameters: string[] = [];
+  if (replicas !== undefined) {
+    if (typeof replicas !== "number") {
+      throw wrongType("replicas", "a number", replicas);
+    }
+    parameters.push(`replicas=${String(replicas)}`);
   }
-  if (replicas === undefined || /^(memory|local|file):/.test(address)) {
+  if (eviction !== undefined) {
+    parameters.push(`eviction=${encodeURIComponent(text("eviction", eviction))}`);
+  }
+  if (parameters.length === 0 || /^(memory|local|file):/.test(address)) {
     return address;
   }
-  return `${address}${address.includes("?") ? "&" : "?"}replicas=${String(replicas)}`;
+  return `${address}${address.includes("?") ? "&" : "?"}${parameters.join("&")}`;
 }
 
 /**

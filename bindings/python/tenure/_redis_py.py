@@ -60,9 +60,8 @@ def arguments_of(
     settings = {**pool.connection_kwargs, **replace}
     _refuse_unsupported(settings)
     query = {"db": settings.get("db") or 0}
-    # Copy tenure's `?replicas=N`. redis-py keeps unknown URL parameters among its settings.
-    if "replicas" in settings:
-        query["replicas"] = settings["replicas"]
+    # Copy tenure's own parameters. redis-py keeps unknown URL parameters among its settings.
+    query |= {name: settings[name] for name in ["replicas", "eviction"] if name in settings}
     if scheme.startswith("rediss"):
         query |= _tls_parameters(settings)
     arguments = _login_at_servers(settings, own_login)

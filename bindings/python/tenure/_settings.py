@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Any
+from typing import Any, Literal
 from urllib.parse import quote
 
 from . import _arguments, _credentials, _native, _redis_py
@@ -40,6 +40,7 @@ class ClientBase(Shared):
         sentinel_username: str | None = None,
         sentinel_password: str | None = None,
         replicas: int | None = None,
+        eviction: Literal["accept"] | None = None,
         **options: Unpack[OptionsWithWait],
     ) -> None:
         """Checks the address. It connects at its first call in each process.
@@ -58,6 +59,8 @@ class ClientBase(Shared):
             sentinel_password: The password on the sentinels.
             replicas: As ``?replicas=N`` in the address: so many must have each grant and commit.
                 Count all replicas of a primary, or a failover can promote one that lacks them.
+            eviction: As ``?eviction=accept``: go on at a server that is evicting keys, where a lock
+                may get a second holder and a job may run twice.
             **options: The defaults of its locks; see `tenure.Options`.
 
         Raises:
@@ -81,6 +84,8 @@ class ClientBase(Shared):
             if login or password_file is not None:
                 raise Invalid("credentials: it replaces username, password and password_file")
         parameters = login | _replicas(replicas)
+        if eviction is not None:
+            parameters["eviction"] = _arguments.text("eviction", eviction)
         self._credentials = credentials
         self._sentinel_login = _sentinel_login(sentinel_username, sentinel_password)
         self._prefix = _arguments.encoded("prefix", prefix)
@@ -99,6 +104,7 @@ class ClientBase(Shared):
         password_file: str | os.PathLike[str] | None = None,
         credentials: Callable[[], Credentials] | None = None,
         replicas: int | None = None,
+        eviction: Literal["accept"] | None = None,
         replace: Mapping[str, object] | None = None,
         **options: Unpack[OptionsWithWait],
     ) -> Self:
@@ -115,6 +121,7 @@ class ClientBase(Shared):
             password_file: The same, from a file.
             credentials: Replaces its whole login there.
             replicas: How many replicas must have each grant and commit.
+            eviction: With ``"accept"``, go on at a server that is evicting keys.
             replace: Settings of redis-py that replace its own, even those that would be refused,
                 such as ``{"ssl_ciphers": None}``.
             **options: The defaults of its locks.
@@ -131,7 +138,7 @@ class ClientBase(Shared):
         own = {name: value for name, value in login.items() if value is not None}
         replace = {} if replace is None else replace
         copied = _redis_py.arguments_of(redis, own, replace)
-        client = cls(**copied, prefix=prefix, replicas=replicas, **options)
+        client = cls(**copied, prefix=prefix, replicas=replicas, eviction=eviction, **options)
         client._codec = _redis_py.codec_of(redis, replace)
         return client
 

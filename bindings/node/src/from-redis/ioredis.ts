@@ -72,8 +72,9 @@ function connection(options: Fields): Connection {
   if ((options.role ?? "master") !== "master") {
     throw unsupported("role", "locks are on the primary, so pass options without it");
   }
-  const { host, port, path, db: database, username, password, replicas } = options;
-  return { host, port, path, database, username, password, replicas, tls: tls("tls", options.tls) };
+  const { host, port, path, db: database, username, password, replicas, eviction } = options;
+  const copied = { host, port, path, database, username, password, replicas, eviction };
+  return { ...copied, tls: tls("tls", options.tls) };
 }
 
 function tls(name: string, given: unknown): Fields | Error | undefined {

@@ -118,8 +118,9 @@ function connection(options: Fields): Connection {
   // that path.
   const hasUrl = isSet(options.url) && !isSet(path);
   const ofUrl = hasUrl ? partsOfUrl("url", text("url", options.url)) : {};
-  const replicas = new URLSearchParams(String(options.url).split("?")[1]).get("replicas");
-  const all: Connection = { host, port, path, database, username, password, replicas, ...ofUrl };
+  const query = new URLSearchParams(String(options.url).split("?")[1]);
+  const own = { replicas: query.get("replicas"), eviction: query.get("eviction") };
+  const all: Connection = { host, port, path, database, username, password, ...own, ...ofUrl };
   if (socket.tls === true || all.tls !== undefined) {
     all.tls = tlsIn("socket", socket);
   }

@@ -35,8 +35,9 @@ export interface Connection extends Place {
   username?: unknown;
   password?: unknown;
   credentials?: unknown;
-  /** tenure's parameter `replicas`, if the other client's URL has it. */
+  /** tenure's parameters `replicas` and `eviction`, if the other client's URL has them. */
   replicas?: unknown;
+  eviction?: unknown;
   /** The TLS options, or the error if they cannot be copied. Absent without TLS. */
   tls?: Fields | Error | undefined;
 }
@@ -76,6 +77,7 @@ export function partsOfUrl(name: string, given: string): Connection {
         username: decodeURIComponent(url.username),
         password: decodeURIComponent(url.password),
         replicas: url.searchParams.get("replicas"),
+        eviction: url.searchParams.get("eviction"),
         tls: url.protocol === "rediss:" ? {} : undefined,
       });
     }
@@ -105,7 +107,8 @@ export function ofCluster(nodes: Connection[], prefix: unknown, selected: unknow
   const withLogin = nodes.find((node) => [node.password, node.credentials].some(isSet));
   const tls = nodes.find((node) => node.tls !== undefined)?.tls;
   const replicas = nodes.find((node) => isSet(node.replicas))?.replicas;
-  const toAll = { ...(withLogin ?? nodes[0]), tls, replicas };
+  const eviction = nodes.find((node) => isSet(node.eviction))?.eviction;
+  const toAll = { ...(withLogin ?? nodes[0]), tls, replicas, eviction };
   const copied = settings(`-cluster://${hosts.join(",")}?`, toAll, { prefix });
   const ours = Number(toAll.database) || 0;
   const theirs = Number(selected) || 0;
@@ -149,7 +152,7 @@ export function ofSentinels(group: Monitored, prefix: unknown, tlsOption: string
  * `redis` and the database.
  */
 function settings(middle: string, connection: Connection, options: Fields): RedisSettings {
-  const { tls, credentials } = connection;
+  const { tls, credentials, eviction } = connection;
   const { username } = connection;
   const login = credentials === undefined ? loginOf(connection) : { username, credentials };
   const scheme = tls === undefined ? "redis" : "rediss";
@@ -157,7 +160,7 @@ function settings(middle: string, connection: Connection, options: Fields): Redi
   const replicas = count === 0 ? undefined : count;
   return {
     address: `${scheme}${middle}db=${digits("database", connection.database, 0)}`,
-    options: whichAreSet({ ...options, ...login, replicas, tls }),
+    options: whichAreSet({ ...options, ...login, replicas, eviction, tls }),
   };
 }
 
