@@ -9,6 +9,7 @@ use crate::{
     clock,
     engine::{Command, Engine, Holding, LeaseCell, LeaseId, WeakEngine},
     error::{ConfigError, ExtendError, Loss, ReleaseError, RenewalFailure, RevalidateError},
+    running_work::RunningWork,
 };
 
 /// A held lock. Dropping the guard releases the lock in the background.
@@ -58,6 +59,10 @@ impl LockGuard {
 
     pub(crate) fn cell(&self) -> &LeaseCell {
         self.holding.cell()
+    }
+
+    pub(crate) fn begin_work(&self) -> RunningWork {
+        RunningWork::begin(self.holding.cell())
     }
 
     pub(crate) fn lease_id(&self) -> LeaseId {
@@ -539,6 +544,13 @@ impl Lease {
     #[doc(hidden)]
     pub fn record_cancelled_work(&self) {
         self.cell.record_cancelled_work();
+    }
+
+    /// Marks work as running under this lease, as [`Lock::run`](crate::Lock::run) does. For the
+    /// bindings of this workspace.
+    #[doc(hidden)]
+    pub fn begin_work(&self) -> RunningWork {
+        RunningWork::begin(&self.cell)
     }
 
     pub(crate) fn cell(&self) -> &LeaseCell {

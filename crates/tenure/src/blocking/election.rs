@@ -79,6 +79,7 @@ impl Election {
         loop {
             let term = block_on(self.0.campaign_through_outages(value));
             let term = term.map_err(RunError::Acquire)?;
+            let _running = term.begin_work().on_this_thread();
             let span = event::work(term.key(), term.fencing_token());
             let output = span.in_scope(|| work(term.lease()));
             if let Some(result) = block_on(resign(term, output)) {

@@ -1,20 +1,27 @@
 //! Ending a client, and starting it again.
 
-use std::sync::Arc;
+use std::{
+    sync::Arc,
+    thread::{self, ThreadId},
+};
 
 use super::{Client, ClientBuilder};
 use crate::{
-    engine::{Command, HeldLeases},
+    engine::{CloseRequest, Command, HeldLeases},
     error::{CloseError, ConfigError},
 };
 
 impl Client {
-    /// Waits at most 2 s until the servers have answered all releases and all writes of job
-    /// records, and then stops the engine.
+    /// Ends all waits and leases. Then waits at most 2 s until running work has ended, and the
+    /// servers have answered all releases and all writes of job records.
     ///
-    /// Afterwards, all handles on this client return `EngineStopped`. Leases that are still held
-    /// are lost: their `lost()` resolves, and their keys end with their TTL.
-    /// [`Client::shutdown`] releases them instead.
+    /// *Running work* is that inside a `run` method, or under a [`PeriodRun`](crate::job::PeriodRun).
+    /// Its lease is lost at once, and is no longer renewed. But it keeps its key until it ends, and
+    /// releases that key itself, even after this call has returned.
+    ///
+    /// Afterwards, all handles on this client return `EngineStopped`. The other leases are lost too:
+    /// their `lost()` resolves, and their keys end with their TTL. [`Client::shutdown`] releases
+    /// them instead.
     ///
     /// # Errors
     ///
@@ -37,18 +44,15 @@ impl Client {
     /// # }).unwrap();
     /// ```
     pub async fn close(self) -> Result<(), CloseError> {
-        self.close_with(HeldLeases::Abandon).await
+        self.close_with(HeldLeases::Abandon, Some(thread::current().id())).await
     }
 
-    /// Ends all waits, releases all leases that are still held, and then closes the client as
-    /// [`Client::close`] does. It is for a program that is about to exit, and cannot reach all its
-    /// guards.
+    /// Closes the client as [`Client::close`] does, but also releases the guards that have no
+    /// running work. It is for a program that is about to exit, and cannot reach all its guards.
     ///
-    /// Other clients may acquire the locks at once, so the work under them must have stopped. The
+    /// Other clients may acquire those locks at once, so their holders must have stopped. The
     /// guards report [`LossReason::Released`](crate::LossReason::Released) before the locks are
     /// freed. A lock with `min_hold` still stays held for that time.
-    ///
-    /// Afterwards no release is left to write, so dropping the last handle does not wait for one.
     ///
     /// # Errors
     ///
@@ -70,11 +74,46 @@ impl Client {
     /// # }).unwrap();
     /// ```
     pub async fn shutdown(&self) -> Result<(), CloseError> {
-        self.close_with(HeldLeases::Release).await
+        self.close_with(HeldLeases::Release, Some(thread::current().id())).await
     }
 
-    async fn close_with(&self, held: HeldLeases) -> Result<(), CloseError> {
-        match self.engine.ask(|reply| Command::Close { held, reply }).await {
+    /// Like [`Client::shutdown`], for a caller whose thread runs other work meanwhile, as a greenlet
+    /// does. For the bindings of this workspace.
+    ///
+    /// # Errors
+    ///
+    /// As [`Client::shutdown`].
+    ///
+    /// # Cancel safety
+    ///
+    /// As [`Client::shutdown`].
+    #[doc(hidden)]
+    pub async fn shutdown_on_shared_thread(&self) -> Result<(), CloseError> {
+        self.close_with(HeldLeases::Release, None).await
+    }
+
+    /// Like [`Client::shutdown`], but also releases the leases of running work, even after an
+    /// earlier close. For the bindings of this workspace, once their program can run no more code.
+    ///
+    /// # Errors
+    ///
+    /// As [`Client::shutdown`].
+    ///
+    /// # Cancel safety
+    ///
+    /// As [`Client::shutdown`].
+    #[doc(hidden)]
+    pub async fn shutdown_at_exit(&self) -> Result<(), CloseError> {
+        self.close_with(HeldLeases::ReleaseAll, None).await
+    }
+
+    async fn close_with(
+        &self,
+        held: HeldLeases,
+        caller: Option<ThreadId>,
+    ) -> Result<(), CloseError> {
+        let request = CloseRequest { held, caller };
+        match self.engine.ask(|reply| Command::Close { request, reply }).await {
             Some(0) | None => Ok(()),
             Some(unanswered) => Err(CloseError { unanswered }),
         }
@@ -85,6 +124,14 @@ impl Client {
     #[must_use]
     pub fn is_running(&self) -> bool {
         self.engine.is_running()
+    }
+
+    /// Whether the client can still release leases. It can after its close, while work that was
+    /// running then has not ended. For the bindings of this workspace.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn can_release(&self) -> bool {
+        self.engine.is_alive()
     }
 
     /// A new client with the addresses, credentials, options and prefix of this one, and with a

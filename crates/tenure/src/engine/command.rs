@@ -1,6 +1,6 @@
 //! Commands from handles to the engine.
 
-use std::{sync::Arc, time::Duration};
+use std::{sync::Arc, thread::ThreadId, time::Duration};
 
 use tenure_core::{
     Held, Holder, Inspection, JobRecord, LockKey, Recorded, Release, Timestamp, Token, Ttl,
@@ -67,8 +67,9 @@ pub(crate) enum Command {
     OpenMarkers { max_ttl: Ttl, marker_use: MarkerUse, reply: oneshot::Sender<Vec<NodeReport>> },
     /// Run a task on the engine's thread, with direct access to the nodes.
     Task(EngineTask),
-    /// Wait for the answers to all releases, then stop. Replies with the number of unanswered ones.
-    Close { held: HeldLeases, reply: oneshot::Sender<usize> },
+    /// Wait for running work and for the answers to all releases, then stop. Replies with the number
+    /// of unanswered releases.
+    Close { request: CloseRequest, reply: oneshot::Sender<usize> },
     /// Reply at the time `until`. Handles have no timers, since they run on any executor.
     Sleep { until: Timestamp, reply: oneshot::Sender<()> },
     /// Reply once all requested releases have been written to their connections.
@@ -130,12 +131,24 @@ pub(crate) type NodesReply<T> = oneshot::Sender<Result<T, NodeErrors>>;
 /// Receives the result of an acquisition.
 pub(crate) type AcquireReply = oneshot::Sender<Result<Acquired, AcquireError>>;
 
-/// What becomes of the leases that are still held when a client is closed.
+/// How to close a client.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct CloseRequest {
+    pub(crate) held: HeldLeases,
+    /// The thread that waits for the close. Work on that thread cannot end meanwhile, so the close
+    /// does not wait for it.
+    pub(crate) caller: Option<ThreadId>,
+}
+
+/// What becomes of the leases that are still held when a client is closed. Except with
+/// `ReleaseAll`, running work releases its own lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum HeldLeases {
-    /// Leave their keys until their TTLs end, since their work may still be running.
+    /// Leave their keys until their TTLs end, since their holders may still rely on them.
     Abandon,
     Release,
+    /// Release even those with running work, since that work will never continue.
+    ReleaseAll,
 }
 
 /// The result of an acquisition.

@@ -15,6 +15,8 @@
 //! * Dropping the last handle (client, lock or guard) waits until the queued releases are *written*
 //!   and earlier requests are answered. The engine gives up after 250 ms, and the drop waits at
 //!   most 300 ms even if the engine's thread does not run. `close` waits for all replies.
+//! * `close` releases no lease whose work is running. The engine outlasts the close until that work
+//!   has released its lease, or the key has expired (`run_loop/closing.rs`).
 //! * Requested releases are written before the program exits, and delay the exit by at most 300 ms,
 //!   even for a client in a `static` (`exit.rs`).
 //! * A panic ends the whole engine: pending calls return `EngineStopped`, every `lost()` resolves,
@@ -75,7 +77,9 @@ use self::{
     status::EngineStatus,
 };
 pub(crate) use self::{
-    command::{AcquireReply, Acquired, Command, HeldLeases, Holding, NodesReply, RecordRead},
+    command::{
+        AcquireReply, Acquired, CloseRequest, Command, HeldLeases, Holding, NodesReply, RecordRead,
+    },
     lease::{LeaseCell, LeaseGroup, LeaseId},
     marker_use::MarkerUse,
     protocol_kind::ProtocolKind,
@@ -252,13 +256,19 @@ impl Engine {
         Some(found)
     }
 
+    /// Whether the engine takes all commands.
     pub(crate) fn is_running(&self) -> bool {
+        self.0.inbox.status.is_open()
+    }
+
+    /// Whether the engine takes at least the commands that end a hold.
+    pub(crate) fn is_alive(&self) -> bool {
         self.0.inbox.status.is_alive()
     }
 
     /// Sends a command. It is dropped if the engine has stopped.
     pub(crate) fn send(&self, command: Command) {
-        if self.is_running() {
+        if self.is_alive() {
             // If the engine stops meanwhile, the command is dropped with its reply channel, which
             // tells the caller.
             self.0.inbox.send(command);
@@ -276,7 +286,7 @@ impl Engine {
     ) -> Option<T> {
         // Check before waiting for an admission permit: in a forked child, no engine would ever
         // free one.
-        if !self.is_running() {
+        if !self.is_alive() {
             return None;
         }
         let (reply, answer) = oneshot::channel();

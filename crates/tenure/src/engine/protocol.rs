@@ -82,8 +82,9 @@ pub(super) trait Releasing {
         false
     }
 
-    /// Tells the holders of all leases that nothing renews them any longer.
-    fn abandon_leases(&self);
+    /// Ends a lease because the client is closing, but leaves its release to the holder. Returns
+    /// the time by which its key has expired.
+    fn interrupt(&self, lease: LeaseId) -> Option<Timestamp>;
 }
 
 /// Requests that leave no lease behind. No client of the lock uses a longer TTL than `max_ttl`.

@@ -63,6 +63,11 @@ impl Recordings {
         self.by_lease.borrow().get(&lease).is_none_or(|recording| recording.is_withdrawal)
     }
 
+    /// Whether a record of this lease's job is being written.
+    pub(super) fn has(&self, lease: LeaseId) -> bool {
+        self.by_lease.borrow().contains_key(&lease)
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.by_lease.borrow().is_empty()
     }

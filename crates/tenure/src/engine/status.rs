@@ -11,6 +11,8 @@ use crate::{clock::Pulse, platform::process::Process, runtime::quiet::Work};
 #[derive(Debug)]
 pub(crate) struct EngineStatus {
     alive: AtomicBool,
+    /// Whether the client's close has begun. The engine outlasts it if work is still running.
+    closed: AtomicBool,
     /// The process that started the engine. A forked child has a copy of the memory, but no engine
     /// thread.
     process: Process,
@@ -27,12 +29,22 @@ impl EngineStatus {
     pub(super) fn begin(work: Option<Arc<Work>>) -> Arc<Self> {
         let alive = AtomicBool::new(true);
         let process = Process::current();
-        Arc::new(Self { alive, process, pulse: Arc::default(), open: Arc::default(), work })
+        let closed = AtomicBool::new(false);
+        Arc::new(Self { alive, closed, process, pulse: Arc::default(), open: Arc::default(), work })
     }
 
     /// Whether the engine runs, and in this process.
     pub(crate) fn is_alive(&self) -> bool {
         self.alive.load(Ordering::Acquire) && self.is_ours()
+    }
+
+    /// Whether the engine runs in this process, and takes all commands.
+    pub(super) fn is_open(&self) -> bool {
+        self.is_alive() && !self.closed.load(Ordering::Acquire)
+    }
+
+    pub(super) fn close(&self) {
+        self.closed.store(true, Ordering::Release);
     }
 
     pub(super) fn end(&self) {

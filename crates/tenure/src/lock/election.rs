@@ -349,6 +349,7 @@ async fn serve<T>(
     work: impl Future<Output = T>,
     term: LockGuard,
 ) -> Option<Result<T, RunError<T>>> {
+    let _running = term.begin_work();
     let span = event::work(term.key(), term.fencing_token());
     let output = unless(work.instrument(span), term.lost()).await.ok()?;
     resign(term, output).await

@@ -15,7 +15,7 @@ use std::{
 use tenure_core::{FencingToken, LockKey, LossReason, Timestamp, Token, Ttl};
 use tokio::sync::Notify;
 
-use super::group::LeaseGroup;
+use super::{group::LeaseGroup, release_progress::ReleaseProgress, work::WorkCount};
 use crate::{
     clock,
     engine::{
@@ -77,6 +77,8 @@ pub(crate) struct LeaseCell {
     failing: Mutex<Option<Box<(Timestamp, RenewalFailure)>>>,
     /// The state that orders this lease's commits. Boxed, since many holders never commit.
     commits: OnceLock<Box<CommitOrder>>,
+    work: WorkCount,
+    release: ReleaseProgress,
 }
 
 /// Keeps a late commit of one grant from overwriting a later one.
@@ -128,7 +130,17 @@ impl LeaseCell {
             changed: Notify::new(),
             failing: Mutex::new(None),
             commits: OnceLock::new(),
+            work: WorkCount::default(),
+            release: ReleaseProgress::default(),
         }
+    }
+
+    pub(crate) const fn work(&self) -> &WorkCount {
+        &self.work
+    }
+
+    pub(crate) const fn release(&self) -> &ReleaseProgress {
+        &self.release
     }
 
     /// Records whether a renewal that was sent at `sent` failed.

@@ -5,7 +5,9 @@ mod group;
 mod holder_requests;
 mod key_state;
 mod pace;
+mod release_progress;
 mod table;
+mod work;
 
 pub(crate) use self::{
     cell::{LeaseCell, LeaseId, Leased},
@@ -14,5 +16,6 @@ pub(crate) use self::{
 pub(super) use self::{
     key_state::{KeyState, Verdict},
     pace::{MAX_IN_A_BATCH, RenewalPace},
+    release_progress::UnconfirmedRelease,
     table::{Grant, LeaseDetails, LeaseEntry, LeaseRenewal, Leases, Purpose},
 };

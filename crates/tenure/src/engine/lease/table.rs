@@ -90,6 +90,8 @@ pub(in crate::engine) struct LeaseEntry<D: LeaseDetails> {
     /// The longest TTL that the nodes were asked for. A node may have set it even if it did not
     /// answer.
     requested_ttl: Ttl,
+    /// When a request that sets the key's TTL was last sent or answered.
+    last_request: Timestamp,
     /// The time from which renewals also raise the TTL of the fence key. It advances when such a
     /// renewal succeeds.
     fence_key_due: Timestamp,
@@ -123,6 +125,13 @@ impl<D: LeaseDetails> LeaseEntry<D> {
     /// its TTL.
     pub(in crate::engine) fn latest_expiry(&self) -> Timestamp {
         self.lease.deadline() + self.requested_ttl.get()
+    }
+
+    /// When the TTL of the last request has passed, with the allowance for drift. Unlike
+    /// `latest_expiry`, this assumes that no request is still on its way by then.
+    pub(in crate::engine) fn end_of_ttl(&self) -> Timestamp {
+        let ttl = self.requested_ttl;
+        self.last_request + ttl.get() + ttl.get().saturating_sub(ttl.validity())
     }
 }
 
@@ -170,6 +179,7 @@ impl<D: LeaseDetails> Leases<D> {
             policy: *policy,
             wait: None,
             requested_ttl: settings.ttl,
+            last_request: clock::now(),
             fence_key_due: lease.granted() + fence_key_kept,
             details,
             due,
@@ -190,9 +200,15 @@ impl<D: LeaseDetails> Leases<D> {
         Some(entry)
     }
 
-    /// Ends all leases.
-    pub(in crate::engine) fn clear(&self) {
-        self.entries.borrow_mut().clear();
+    /// Ends a lease because the client is closing, and keeps its entry for the holder's release.
+    /// Returns the time by which its key has expired.
+    pub(in crate::engine) fn interrupt(&self, id: LeaseId) -> Option<Timestamp> {
+        self.update(id, |entry| entry.lease.lose(LossReason::EngineStopped));
+        self.with(id, |entry| {
+            // If the lease had only expired, a revalidation in progress must not restore it.
+            entry.cell.lose(LossReason::EngineStopped);
+            entry.latest_expiry()
+        })
     }
 
     /// Changes a lease, and publishes the result to its holder. `None` if the lease was released.
@@ -313,6 +329,9 @@ impl<D: LeaseDetails> Leases<D> {
             };
             let renews_fence_key = ttl > entry.lease.ttl() || clock::now() >= entry.fence_key_due;
             entry.requested_ttl = entry.requested_ttl.max(ttl);
+            if purpose != Purpose::Check {
+                entry.last_request = clock::now();
+            }
             RenewRequest {
                 key: entry.cell.key().clone(),
                 token: entry.cell.token().clone(),
@@ -379,30 +398,36 @@ impl<D: LeaseDetails> Leases<D> {
             // the lease.
             self.update(id, |entry| entry.lease.handle_time(now));
         }
-        self.update(id, |LeaseEntry { lease, cell, policy, fence_key_due, .. }| {
-            if is_ours && purpose == Purpose::Renewal && sent >= *fence_key_due {
-                *fence_key_due = sent + renew_fence_key_every(*policy);
-            }
-            match (verdict, purpose) {
-                (Verdict::Ours, Purpose::Renewal) => lease.handle_renewed(now, sent),
-                (Verdict::Ours, Purpose::Extension(ttl)) => {
-                    lease.handle_extended(now, sent, ttl);
+        self.update(
+            id,
+            |LeaseEntry { lease, cell, policy, fence_key_due, last_request, .. }| {
+                if purpose != Purpose::Check {
+                    *last_request = now;
                 }
-                (Verdict::Ours, Purpose::Proof) => lease.handle_proved(now, sent),
-                (Verdict::Gone | Verdict::AlreadyReleased, _) => {
-                    lease.lose(LossReason::Gone);
+                if is_ours && purpose == Purpose::Renewal && sent >= *fence_key_due {
+                    *fence_key_due = sent + renew_fence_key_every(*policy);
                 }
-                (Verdict::Other(holder), _) => {
-                    lease.lose(LossReason::Taken { holder: holder.clone() });
+                match (verdict, purpose) {
+                    (Verdict::Ours, Purpose::Renewal) => lease.handle_renewed(now, sent),
+                    (Verdict::Ours, Purpose::Extension(ttl)) => {
+                        lease.handle_extended(now, sent, ttl);
+                    }
+                    (Verdict::Ours, Purpose::Proof) => lease.handle_proved(now, sent),
+                    (Verdict::Gone | Verdict::AlreadyReleased, _) => {
+                        lease.lose(LossReason::Gone);
+                    }
+                    (Verdict::Other(holder), _) => {
+                        lease.lose(LossReason::Taken { holder: holder.clone() });
+                    }
+                    (Verdict::Indeterminate(errors), Purpose::Renewal) => {
+                        cell.renewal_ended(sent, Some(errors.clone()));
+                        return lease.handle_unknown(now, random::jitter());
+                    }
+                    (Verdict::Indeterminate(_), _) | (_, Purpose::Check) => return,
                 }
-                (Verdict::Indeterminate(errors), Purpose::Renewal) => {
-                    cell.renewal_ended(sent, Some(errors.clone()));
-                    return lease.handle_unknown(now, random::jitter());
-                }
-                (Verdict::Indeterminate(_), _) | (_, Purpose::Check) => return,
-            }
-            cell.renewal_ended(sent, None);
-        });
+                cell.renewal_ended(sent, None);
+            },
+        );
     }
 }
 

@@ -1,6 +1,6 @@
 //! Releases at one primary, which hands the lock to the next waiter.
 
-use std::{rc::Rc, time::Duration};
+use std::{rc::Rc, sync::Arc, time::Duration};
 
 use tenure_core::{HolderLabel, Next, Release, Share, Timestamp, wire};
 
@@ -11,7 +11,7 @@ use crate::{
         acquire::Acquiring as _,
         command::{AcquireReply, Holding},
         flow::{ONLY_SERVER, Priority, Reservation},
-        lease::{KeyState, LeaseId},
+        lease::{KeyState, LeaseCell, LeaseId},
         limits::MAX_LIMIT,
         ops::{self, Recipient as _, Released},
         protocol::{Answering, Releasing},
@@ -42,6 +42,7 @@ impl Releasing for PrimaryProtocol {
         }
         let mut pending = Pending { recipient: Rc::clone(&self.node), release, until };
         let moves = self.moves.get();
+        let cell = Arc::clone(&entry.cell);
         // End the lease before sending the release. An in-memory node frees the lock at once, and
         // the guard must not look valid after that.
         entry.settle();
@@ -62,7 +63,7 @@ impl Releasing for PrimaryProtocol {
             if matches!(next, Some(Next::Nobody | Next::Waiter)) {
                 primary.remember(&pending.release, pending.until, moves);
             } else {
-                Box::pin(primary.finish_release(&pending, first, moves, in_progress)).await;
+                Box::pin(primary.finish_release(&pending, &cell, first, moves, in_progress)).await;
             }
         });
     }
@@ -125,8 +126,8 @@ impl Releasing for PrimaryProtocol {
         })
     }
 
-    fn abandon_leases(&self) {
-        self.leases.clear();
+    fn interrupt(&self, lease: LeaseId) -> Option<Timestamp> {
+        self.leases.interrupt(lease)
     }
 }
 
@@ -192,12 +193,14 @@ impl PrimaryProtocol {
     async fn finish_release(
         self: &Rc<Self>,
         pending: &Pending,
+        cell: &LeaseCell,
         first: Result<Released, NodeError>,
         moves: u64,
         in_progress: ReleaseInProgress,
     ) {
         let is_left_free = matches!(first, Ok(Released { next: Next::Others, .. }));
         if self.context.releases.until_answered(pending, first).await.is_ok() {
+            cell.release().settle();
             self.remember(&pending.release, pending.until, moves);
         }
         drop(in_progress);

@@ -7,15 +7,18 @@
 use std::{
     cell::{Cell, RefCell},
     rc::Rc,
+    sync::Arc,
 };
 
 use tenure_core::NodeId;
 
 use super::QuorumProtocol;
-use crate::engine::{count::Counted, flow::OpenUndo};
+use crate::engine::{count::Counted, flow::OpenUndo, lease::LeaseCell};
 
 pub(super) struct OpenAtVoters {
     pub(super) protocol: Rc<QuorumProtocol>,
+    /// The released lease; `None` for an undo.
+    lease: Option<Arc<LeaseCell>>,
     confirmed: Cell<usize>,
     nodes: RefCell<Vec<OpenNode>>,
 }
@@ -28,12 +31,12 @@ struct OpenNode {
 
 impl OpenAtVoters {
     /// Begins a release at all nodes.
-    pub(super) fn begin(protocol: &Rc<QuorumProtocol>) -> Rc<Self> {
+    pub(super) fn begin(protocol: &Rc<QuorumProtocol>, lease: Option<Arc<LeaseCell>>) -> Rc<Self> {
         let releases = &protocol.context.releases;
         let open =
             |id| OpenNode { id, unconfirmed: Some(releases.begin_unconfirmed()), in_backlog: None };
         let nodes = RefCell::new(protocol.voters.ids().map(open).collect());
-        Rc::new(Self { protocol: Rc::clone(protocol), confirmed: Cell::new(0), nodes })
+        Rc::new(Self { protocol: Rc::clone(protocol), lease, confirmed: Cell::new(0), nodes })
     }
 
     /// Ends the release at one node. `is_confirmed`: the node is known not to have the key.
@@ -43,6 +46,9 @@ impl OpenAtVoters {
         if self.confirmed.get() >= self.protocol.voters.quorum().needed() {
             self.nodes.borrow_mut().iter_mut().for_each(|node| node.unconfirmed = None);
             self.enter_backlogs();
+            if let Some(lease) = &self.lease {
+                lease.release().settle();
+            }
         }
     }
 

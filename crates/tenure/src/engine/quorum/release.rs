@@ -1,7 +1,7 @@
 //! Releases at a quorum. Each goes to every node, and the caller is answered as soon as the result
 //! is certain.
 
-use std::{cell::RefCell, rc::Rc};
+use std::{cell::RefCell, rc::Rc, sync::Arc};
 
 use tenure_core::{FencingToken, LossReason, Next, NodeId, Quorum, Release, Timestamp};
 
@@ -58,7 +58,7 @@ impl Releasing for QuorumProtocol {
         // End the lease before sending the release. An in-memory node frees the lock at once, and
         // the guard must not look valid after that.
         entry.cell.lose(LossReason::Released);
-        let open = OpenAtVoters::begin(self);
+        let open = OpenAtVoters::begin(self, Some(Arc::clone(&entry.cell)));
         for (node, hold) in self.voters.ids().zip(&entry.details.placement.holds) {
             if hold.is_vacant()
                 && let Some(refusal) = self.flow.refusal(node)
@@ -139,15 +139,15 @@ impl Releasing for QuorumProtocol {
         self.voters.ids().any(|id| self.flow.open_undos(id) > 0 && is_working(id))
     }
 
-    fn abandon_leases(&self) {
-        self.leases.clear();
+    fn interrupt(&self, lease: LeaseId) -> Option<Timestamp> {
+        self.leases.interrupt(lease)
     }
 }
 
 impl QuorumProtocol {
     /// Undoes an attempt at these nodes, where its key would expire at `expiry`.
     pub(super) fn undo(self: &Rc<Self>, undos: Vec<(NodeId, ops::Release)>, expiry: Timestamp) {
-        let open = OpenAtVoters::begin(self);
+        let open = OpenAtVoters::begin(self, None);
         for node in self.voters.ids().filter(|id| undos.iter().all(|(node, _)| node != id)) {
             open.end(node, true);
         }

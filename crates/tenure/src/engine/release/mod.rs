@@ -8,7 +8,7 @@ mod outcome;
 
 use std::{rc::Rc, sync::Arc, time::Duration};
 
-use tenure_core::{Backoff, HolderLabel, Next, Timestamp, Token, wire};
+use tenure_core::{Backoff, HolderLabel, LossReason, Next, Timestamp, Token, wire};
 
 pub(super) use self::outcome::ReleaseOutcome;
 pub(crate) use self::outcome::ReleaseReply;
@@ -141,11 +141,13 @@ impl Releases {
         self.retrying.get() > 0
     }
 
-    /// Waits for the answers to all releases, at most as long as one request may take. Returns how
-    /// many are still unanswered. On a quorum, a release that a majority has confirmed counts as
-    /// answered.
-    pub(super) async fn await_answers(&self, expects_more: impl Fn() -> bool) -> usize {
-        let end = clock::now() + MAX_LIMIT;
+    /// Waits for the answers to all releases, at most until `end`. Returns how many are still
+    /// unanswered. On a quorum, a release that a majority has confirmed counts as answered.
+    pub(super) async fn await_answers(
+        &self,
+        end: Timestamp,
+        expects_more: impl Fn() -> bool,
+    ) -> usize {
         self.await_all(&self.unanswered, end).await;
         // Then wait for the remaining nodes of a quorum, in short steps. Stop early if only
         // unreachable ones are left (`expects_more` is false), so that only a slow server gets the
@@ -239,10 +241,17 @@ pub(super) fn release_of(entry: &LeaseEntry<impl LeaseDetails>) -> ops::Release 
 }
 
 /// Returns a placeholder token that keeps the lock until its minimum hold is over, and the end of
-/// that hold. Returns `None` if no minimum hold remains, or if the lease is lost.
+/// that hold. Returns `None` if no minimum hold remains, or if the key may be gone.
 fn cool_down(entry: &LeaseEntry<impl LeaseDetails>) -> Option<(Token, Timestamp)> {
     let until = entry.cell.min_hold_end()?;
-    if until <= clock::now() || entry.cell.loss().is_some() {
+    let now = clock::now();
+    let has_key = match entry.cell.loss() {
+        None => true,
+        // The close of the client has ended the lease, but left its key.
+        Some(LossReason::EngineStopped) => now < entry.lease.deadline(),
+        Some(_) => false,
+    };
+    if until <= now || !has_key {
         return None;
     }
     let holder = wire::holder(entry.cell.token().as_bytes());

@@ -2,12 +2,12 @@
 
 use std::{sync::Arc, time::Duration};
 
-use tenure_core::LossReason;
+use tenure_core::{LossReason, Timestamp};
 use tokio::sync::oneshot;
 
 use crate::{
     clock,
-    engine::lease::{KeyState, LeaseCell, LeaseDetails, LeaseEntry, Verdict},
+    engine::lease::{KeyState, LeaseCell, LeaseDetails, LeaseEntry, UnconfirmedRelease, Verdict},
     error::ReleaseError,
     event::{self, Class},
 };
@@ -20,6 +20,8 @@ pub(in crate::engine) struct ReleaseOutcome {
     cell: Arc<LeaseCell>,
     class: Class,
     held_for: Duration,
+    /// When the key's TTL has passed.
+    expiry: Timestamp,
     lost: Option<LossReason>,
     /// Whether the loss was logged when it was noticed.
     is_loss_logged: bool,
@@ -35,6 +37,7 @@ impl ReleaseOutcome {
             cell: Arc::clone(&entry.cell),
             class: entry.class.clone(),
             held_for: clock::now().since(entry.lease.granted()),
+            expiry: entry.end_of_ttl(),
             lost: entry.cell.loss(),
             is_loss_logged: entry.lease.lost().is_some(),
             reply,
@@ -51,6 +54,12 @@ impl ReleaseOutcome {
                 event::lost(key, &self.class, &loss.reason);
             }
             Err(_) => {}
+        }
+        if let Err(ReleaseError::Unconfirmed(errors)) = &result {
+            let release = UnconfirmedRelease { errors: errors.clone(), expiry: self.expiry };
+            self.cell.release().set_unconfirmed(release);
+        } else {
+            self.cell.release().settle();
         }
         if let Some(reply) = self.reply {
             // Sending fails if the caller has stopped waiting; the release went out anyway.

@@ -12,6 +12,7 @@ use crate::{
         Lock,
         period::{Period, from_unix_us},
     },
+    running_work::RunningWork,
 };
 
 /// A start that the servers have recorded.
@@ -44,6 +45,8 @@ pub(super) struct Start {
 #[derive(Debug)]
 pub struct PeriodRun {
     guard: LockGuard,
+    /// A run exists only while its job is running, so it counts as running work.
+    running: Option<RunningWork>,
     lock: Lock,
     period: Period,
     name: RecordName,
@@ -58,6 +61,7 @@ pub struct PeriodRun {
 impl PeriodRun {
     pub(super) fn new(lock: &Lock, guard: LockGuard, call: &Call<'_>, start: Start) -> Self {
         Self {
+            running: Some(guard.begin_work()),
             guard,
             lock: lock.clone(),
             period: call.periods_of(&start.due).clone(),
@@ -67,6 +71,14 @@ impl PeriodRun {
             began: start.time,
             called_us: call.began_us,
         }
+    }
+
+    /// Lets a close of the client treat this run as a bare guard. For the bindings of this
+    /// workspace, which know by themselves when the job is running.
+    #[doc(hidden)]
+    pub fn without_work(mut self) -> Self {
+        self.running = None;
+        self
     }
 
     /// The lock, which is held and renewed until the run ends.
@@ -191,7 +203,11 @@ impl PeriodRun {
         self.record.state = state;
         let Self { guard, lock, period, name, record, began, .. } = self;
         let keep = period.keep_at(record.period, began.now_us());
-        lock.insist_on_record(guard, name, record, keep).await
+        let recorded = lock.insist_on_record(guard, name, record, keep).await;
+        if recorded.is_err() {
+            guard.cell().release().set_result_unconfirmed();
+        }
+        recorded
     }
 
     fn judge(key: &LockKey, recorded: Result<Recorded, InspectError>) -> Result<(), ReleaseError> {

@@ -143,6 +143,7 @@ impl Owner {
         W: Future<Output = T>,
     {
         let guard = self.acquire(lock).await.map_err(RunError::Acquire)?;
+        let _running = guard.lease.begin_work();
         let work = work(guard.lease()).instrument(event::work(guard.key(), guard.fencing_token()));
         let on_cancel = OnCancel::new(|| guard.lease.record_cancelled_work());
         let outcome = unless(work, guard.lost()).await;

@@ -2,6 +2,7 @@
 
 mod budget;
 mod close;
+mod close_during_work;
 mod executors;
 mod exit;
 mod fork;

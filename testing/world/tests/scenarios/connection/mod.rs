@@ -4,6 +4,7 @@
 
 mod advice;
 mod close;
+mod close_during_work;
 mod conclusions;
 mod eviction;
 mod frozen;

@@ -15,6 +15,7 @@ mod ownership;
 mod plain_lock;
 mod releases;
 mod renewals;
+mod repeated_releases;
 mod revalidation;
 mod stopped;
 mod validity;

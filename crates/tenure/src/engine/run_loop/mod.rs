@@ -3,14 +3,17 @@
 //! One client's requests for a lock must reach the nodes in the order of its calls. So before each
 //! command, the loop lets earlier calls send their first requests, and cancelled calls their undos.
 
+mod closing;
+
 use std::{io, pin::pin, rc::Rc, sync::Arc, time::Duration};
 
 use tenure_core::{Recorded, Timestamp};
-use tokio::sync::oneshot;
+use tokio::sync::{oneshot, watch};
 
+use self::closing::Closing;
 use super::{
     acquire,
-    command::{Command, HeldLeases, NodesReply},
+    command::{Command, NodesReply},
     context::EngineContext,
     exit::{EXIT_FLUSH, FLUSH_POLL},
     inbox::{Commands, Permit, WeakInbox},
@@ -48,15 +51,27 @@ pub(super) fn start<P: Protocol>(
     let nodes: Vec<_> = addresses.iter().map(open).collect();
     let addressed: Vec<_> = nodes.iter().map(|it| Rc::clone(&it.node)).zip(addresses).collect();
     let protocol = P::start(context, &addressed).ok_or(io::ErrorKind::AddrNotAvailable)?;
-    Ok(Box::pin(
-        Rc::new(RunLoop { protocol, nodes, recordings: Recordings::default() }).run(commands),
-    ))
+    let phase = watch::Sender::new(Phase::Open);
+    let run_loop = RunLoop { protocol, nodes, recordings: Recordings::default(), phase };
+    Ok(Box::pin(Rc::new(run_loop).run(commands)))
 }
 
 struct RunLoop<P> {
     protocol: Rc<P>,
     nodes: Vec<OpenedNode>,
     recordings: Recordings,
+    phase: watch::Sender<Phase>,
+}
+
+/// How far the close of the client has come. The engine may outlast the close, so the calls in
+/// progress cannot rely on ending with the engine.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Phase {
+    Open,
+    /// Pauses end, so that running work can finish. Requests may still get their answers.
+    Closing,
+    /// Only releases and the records of jobs go on.
+    Closed,
 }
 
 impl<P: Protocol> RunLoop<P> {
@@ -65,11 +80,8 @@ impl<P: Protocol> RunLoop<P> {
             busy_poll::command_received();
             match command {
                 Command::Stop => return self.stop(&mut commands).await,
-                Command::Close { held, reply } => {
-                    let unanswered = self.close(held, &mut commands).await;
-                    // Sending fails if the caller has stopped waiting.
-                    _ = reply.send(unanswered);
-                    return;
+                Command::Close { request, reply } => {
+                    return Closing::new(self, commands).run(request, reply).await;
                 }
                 command => self.handle(command, permit),
             }
@@ -90,6 +102,7 @@ impl<P: Protocol> RunLoop<P> {
             tokio::select! {
                 biased;
                 () = command.caller_left() => {}
+                () = this.reaches(Phase::Closed) => {}
                 at_server = permits.acquire_owned() => this.execute_in_order(command, at_server.ok()),
             }
         });
@@ -154,7 +167,15 @@ impl<P: Protocol> RunLoop<P> {
             }
             Command::Task(work) => {
                 let timers = Rc::clone(&self.context().timers);
-                task::spawn(work.begin(NodeAccess { nodes: self.nodes.clone(), timers }));
+                let work = work.begin(NodeAccess { nodes: self.nodes.clone(), timers });
+                let closed = self.reaches(Phase::Closed);
+                task::spawn(async move {
+                    tokio::select! {
+                        biased;
+                        () = work => {}
+                        () = closed => {}
+                    }
+                });
             }
             Command::Sleep { until, reply } => self.sleep(until, reply),
             Command::Flush { reply } => {
@@ -179,6 +200,12 @@ impl<P: Protocol> RunLoop<P> {
 
     fn context(&self) -> &EngineContext {
         self.protocol.context()
+    }
+
+    /// Resolves once the close of the client has come this far.
+    fn reaches(&self, wanted: Phase) -> impl Future<Output = ()> + use<P> {
+        let mut phase = self.phase.subscribe();
+        async move { drop(phase.wait_for(|phase| *phase >= wanted).await) }
     }
 
     /// Sends the result of a call to a caller.
@@ -240,35 +267,6 @@ impl<P: Protocol> RunLoop<P> {
             self.context().acquiring.get() == 0 && self.is_written()
         };
         self.flush(is_done).await;
-    }
-
-    /// Ends all acquisitions and leases. Returns the number of releases without an answer.
-    async fn close(self: &Rc<Self>, held: HeldLeases, commands: &mut Commands<Command>) -> usize {
-        self.recordings.drop_later_commands();
-        self.context().end_acquisitions().await;
-        // A caller may have stopped waiting just when it got the lock, so its release was queued
-        // after `Close`. The record of a job that has just ended may be queued there too.
-        while let Some((command, permit)) = commands.try_recv() {
-            if let Command::Release { .. }
-            | Command::Detach { .. }
-            | Command::WriteRecord { .. }
-            | Command::WithdrawStart { .. } = command
-            {
-                self.handle(command, permit);
-            }
-        }
-        // Release only after the acquisitions have ended, or a release would hand its lock to a
-        // waiter of this very client.
-        if held == HeldLeases::Release {
-            for (lease, cell) in self.protocol.all_leases() {
-                let open = cell.open_release();
-                self.handle(Command::Release { lease, reply: None, open }, None);
-            }
-        }
-        let expects_more = || self.protocol.expects_late_answers();
-        let unanswered = self.context().releases.await_answers(expects_more).await;
-        self.protocol.abandon_leases();
-        unanswered
     }
 
     /// Writes a job's record, and then executes the commands that have waited for it, unless a
@@ -348,11 +346,13 @@ impl<P: Protocol> RunLoop<P> {
 
     fn sleep(&self, until: Timestamp, mut reply: oneshot::Sender<()>) {
         let sleep = self.context().timers.sleep_until(until);
+        let closing = self.reaches(Phase::Closing);
         task::spawn(async move {
             tokio::select! {
                 biased;
                 // A caller that has stopped waiting leaves no timer behind.
                 () = reply.closed() => {}
+                () = closing => return,
                 () = sleep => {}
             }
             _ = reply.send(());
