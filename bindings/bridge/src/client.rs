@@ -108,19 +108,23 @@ impl Client {
         }))
     }
 
-    /// Refuses further calls, and returns a call that ends all waits and releases all leases.
-    /// Returns `None` if no engine runs in this process.
-    pub fn close(&self) -> Option<Call<Value>> {
+    /// Refuses further calls, and returns a call that ends all waits and releases all leases. One
+    /// with running work is only lost, and released by that work. Returns `None` if no engine runs
+    /// in this process.
+    ///
+    /// `shares_thread` says that other work runs on the caller's thread while the caller waits.
+    pub fn close(&self, shares_thread: bool) -> Option<Call<Value>> {
         let mut state = locked(&self.state);
         state.is_closed = true;
         let engine = state.engine.take().filter(|engine| !engine.is_inherited())?;
-        let client = engine.client().clone();
-        let services = engine.take_services();
-        Some(Call::new(&engine, async move {
-            // Keep the services alive during the shutdown, since the last releases may need
-            // credentials.
-            let _services = services;
-            Ok(client.shutdown().await?.into())
+        Some(Call::new(&Arc::clone(&engine), async move {
+            let closed = if shares_thread {
+                engine.client().shutdown_on_shared_thread().await
+            } else {
+                engine.client().shutdown().await
+            };
+            engine.end_services();
+            Ok(closed?.into())
         }))
     }
 }

@@ -64,15 +64,18 @@ impl Engine {
         locked(&self.last.services).clone()
     }
 
-    /// Removes and returns the services, so that the host's threads for them can end although old
-    /// guards may still refer to this engine.
-    pub(crate) fn take_services(&self) -> Vec<Arc<Service>> {
-        mem::take(&mut locked(&self.last.services))
+    /// Drops the services of a closed client, so that the host's threads for them can end although
+    /// old guards may still refer to this engine. They stay if work is still running, since its
+    /// release may need credentials.
+    pub(crate) fn end_services(&self) {
+        if !self.client.can_release() {
+            locked(&self.last.services).clear();
+        }
     }
 
     pub(crate) fn shut_down(&self) {
         // Ignore a failure: a key whose release got no answer expires with its TTL.
-        _ = tenure::blocking::Client::from(self.client.clone()).shutdown();
+        _ = tenure::blocking::Client::from(self.client.clone()).shutdown_at_exit();
     }
 
     /// Whether this process is a forked child, and a parent process started the engine.
@@ -84,7 +87,7 @@ impl Engine {
 
 impl Drop for LastHandle {
     fn drop(&mut self) {
-        if let Some(client) = self.client.take_if(|client| client.is_running()) {
+        if let Some(client) = self.client.take_if(|client| client.can_release()) {
             let both = (client, mem::take(&mut self.services));
             // If no thread can be spawned, the handle is dropped on this one.
             _ = thread::Builder::new().name("tenure-end".into()).spawn(move || drop(both));

@@ -2,7 +2,10 @@
 //! run.
 
 use std::{
-    sync::{Arc, Mutex},
+    sync::{
+        Arc, Mutex, OnceLock,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
@@ -11,7 +14,8 @@ use futures_util::{
     future::{join_all, select_all},
 };
 use tenure::{
-    Lease, LockGuard, LockSetGuard, data::Reply, error::ErrorKind, fence::Leases, job::PeriodRun,
+    Lease, LockGuard, LockSetGuard, RunningWork, data::Reply, error::ErrorKind, fence::Leases,
+    job::PeriodRun,
 };
 
 use crate::{
@@ -29,6 +33,10 @@ pub struct Held {
     leases: Vec<Lease>,
     /// The library's guard; `None` once the caller has ended the hold.
     guard: Mutex<Option<Guard>>,
+    /// Marks the leases from the start of a block. The end of the last block ends the hold.
+    work: OnceLock<Vec<RunningWork>>,
+    /// Whether [`Held::end`] has begun a release.
+    is_releasing: AtomicBool,
     engine: Arc<Engine>,
 }
 
@@ -57,11 +65,23 @@ impl Held {
     }
 
     pub(crate) fn of_run(engine: Arc<Engine>, run: PeriodRun) -> Self {
-        Self::new(engine, vec![run.lease()], Guard::Run(Box::new(run)))
+        Self::new(engine, vec![run.lease()], Guard::Run(Box::new(run.without_work())))
     }
 
     const fn new(engine: Arc<Engine>, leases: Vec<Lease>, guard: Guard) -> Self {
-        Self { leases, guard: Mutex::new(Some(guard)), engine }
+        let guard = Mutex::new(Some(guard));
+        Self { leases, guard, work: OnceLock::new(), is_releasing: AtomicBool::new(false), engine }
+    }
+
+    /// Notes that a block has begun, so that closing the client leaves the release to that block.
+    pub fn begin_work(&self) {
+        self.work.get_or_init(|| self.leases.iter().map(Lease::begin_work).collect());
+    }
+
+    /// Like `begin_work`, for a block that occupies the current thread.
+    pub fn begin_blocking_work(&self) {
+        let begin = |lease: &Lease| lease.begin_work().on_this_thread();
+        self.work.get_or_init(|| self.leases.iter().map(begin).collect());
     }
 
     pub fn leases(&self) -> &[Lease] {
@@ -168,11 +188,12 @@ impl Held {
     /// cancel the release.
     pub fn end(&self, ending: Ending) -> Result<Option<Call<()>>, Failure> {
         let Some(guard) = locked(&self.guard).take() else { return Ok(None) };
-        if !self.engine.client().is_running() {
+        if !self.engine.client().is_running() && !self.outlasts_close() {
             // Report the loss of the lease, which tells the caller more than "the client is
             // closed".
             self.ensure_held()?;
         }
+        self.is_releasing.store(true, Ordering::Release);
         Ok(Some(Call::new(&self.engine, async move {
             match (guard, ending) {
                 (Guard::Lock(guard), _) => guard.release().await?,
@@ -185,9 +206,42 @@ impl Held {
         })))
     }
 
+    /// Waits for the release that [`Held::end`] has begun, for a caller that asks again. `None` if
+    /// the hold has ended in another way, and in a forked child.
+    pub fn await_release(&self) -> Result<Option<Call<()>>, Failure> {
+        if !self.is_releasing.load(Ordering::Acquire) || self.engine.is_inherited() {
+            return Ok(None);
+        }
+        self.for_each(|lease| async move { Ok(lease.await_release().await?) }).map(Some)
+    }
+
     /// Releases the leases in the background.
     pub fn abandon(&self) {
         drop(locked(&self.guard).take());
+    }
+
+    /// Like `abandon`, for a block that ends after a loss. If it has outlasted the close of its
+    /// client, the process may end next, so this returns a call that waits for the release. That
+    /// call fails with the loss.
+    pub fn end_lost(&self) -> Option<Call<()>> {
+        let must_wait = self.is_open() && self.outlasts_close();
+        let loss = self.ensure_held();
+        self.abandon();
+        if !must_wait {
+            return None;
+        }
+        let leases = self.leases.clone();
+        Some(Call::new(&self.engine, async move {
+            // The loss says more than a failure of the release.
+            join_all(leases.iter().map(Lease::await_release)).await;
+            loss
+        }))
+    }
+
+    /// Whether the client was closed during this hold's block, which must now release its own key.
+    fn outlasts_close(&self) -> bool {
+        let client = self.engine.client();
+        self.work.get().is_some() && !client.is_running() && client.can_release()
     }
 
     /// Like `abandon`, for a hold that its caller has not received. A job's run is withdrawn, since

@@ -84,7 +84,7 @@ impl Client {
 
     #[napi]
     pub fn close(&self) -> Call {
-        Ok(self.client.close()).into()
+        Ok(self.client.close(true)).into()
     }
 
     #[napi]

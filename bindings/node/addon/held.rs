@@ -78,6 +78,11 @@ impl Held {
     }
 
     #[napi]
+    pub fn await_release(&self) -> Call {
+        self.held.await_release().map(|call| call.map(bridge::Call::converted)).into()
+    }
+
+    #[napi]
     pub fn fail(&self) -> Call {
         self.end(Ending::Fail(None))
     }

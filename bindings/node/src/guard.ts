@@ -4,6 +4,7 @@ import { addDisposal } from "./disposal.js";
 import { hasCode } from "./errors.js";
 import { Holder } from "./holder.js";
 import type { Lease } from "./lease.js";
+import { finish } from "./thread.js";
 
 /**
  * Warns when a guard is garbage-collected without a release. The lock stays held, since the work
@@ -25,6 +26,9 @@ const dropped = new FinalizationRegistry((lease: Lease) => {
 /** Reads the private field of a guard. @internal */
 export let leaseOf: (guard: BaseGuard) => Lease;
 
+/** Releases a guard at the end of a block, which never waits for an earlier release. @internal */
+export let releaseOnce: (guard: BaseGuard) => Promise<unknown>;
+
 /** What the guards of a lock and of a set have in common. */
 export abstract class BaseGuard extends Holder {
   /** Releases at the end of `await using`. It does not throw a loss that was already thrown. */
@@ -42,13 +46,14 @@ export abstract class BaseGuard extends Holder {
 
   static {
     leaseOf = (guard) => guard.#lease;
+    releaseOnce = (guard) => guard.#releaseOnce();
     addDisposal(this.prototype, "asyncDispose", async function () {
       // Do this outside the `try`, which would swallow a commit's `unavailable`.
       if (this.#lease.commits.areUnsettled) {
         await this.#lease.awaitCommits();
       }
       try {
-        await this.release();
+        await this.#releaseOnce();
       } catch (error) {
         // Swallow two errors. After `unavailable`, the engine retries the release itself. And a
         // loss that was already reported is not thrown again, since a SuppressedError would hide
@@ -74,16 +79,30 @@ export abstract class BaseGuard extends Holder {
 
   /**
    * Waits for the commits that have begun, and releases the lock. If one of them fails, it throws
-   * that error after the release. A second call does nothing.
+   * that error after the release.
+   *
+   * A further call waits up to 2 s for a release that is not confirmed yet. It succeeds once that
+   * is confirmed, or the TTL has passed.
    * @throws {TenureError} `lost` if the lease had ended before, or `unavailable` if the release is
-   * not confirmed yet. tenure then repeats it.
+   * not confirmed yet. tenure then repeats it. A further call throws `closed` if the client was
+   * closed before that.
    */
   async release(): Promise<void> {
+    const isFirst = await this.#releaseOnce();
+    if (!isFirst) {
+      await finish(this.#lease.held.awaitRelease());
+    }
+  }
+
+  /** Returns false if an earlier call has already ended the lease. */
+  async #releaseOnce(): Promise<boolean> {
     dropped.unregister(this);
     if (this.#lease.commits.areUnsettled) {
       await this.#lease.awaitCommits();
     }
+    const wasOpen = this.#lease.isOpen;
     await this.#lease.release();
+    return wasOpen;
   }
 }
 

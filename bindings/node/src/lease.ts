@@ -87,6 +87,11 @@ export class Lease {
     });
   }
 
+  /** False once the holder has released or detached the lease. */
+  get isOpen(): boolean {
+    return this.#isOpen;
+  }
+
   ensureHeld(): void {
     const loss = this.loss();
     if (loss) {

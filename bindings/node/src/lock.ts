@@ -1,7 +1,7 @@
 import { abortSignal, callback, count, onlyOptions, text, wait } from "./arguments.js";
 import type { Callers } from "./callers.js";
 import { hasCode, invalid, wrongType } from "./errors.js";
-import { type BaseGuard, Guard, leaseOf, SetGuard } from "./guard.js";
+import { type BaseGuard, Guard, leaseOf, releaseOnce, SetGuard } from "./guard.js";
 import type { Lease } from "./lease.js";
 import type * as native from "./native.js";
 import { type Inspection, inspectionOf } from "./records.js";
@@ -74,7 +74,7 @@ export abstract class BaseLock<G extends BaseGuard> {
       throw isAbortedBy(error, failure) ? failure : error;
     }
     try {
-      await guard.release();
+      await releaseOnce(guard);
     } catch (error) {
       // Ignore an unconfirmed release: the work is done, and the engine retries the release.
       if (!hasCode(error, "unavailable")) {

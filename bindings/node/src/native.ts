@@ -147,6 +147,8 @@ export interface Held {
   /** For a job's run, `release` first records a success, and `fail` a failure. */
   release(): Call<null>;
   fail(): Call<null>;
+  /** Waits for the release that an earlier call has begun, if there is one. */
+  awaitRelease(): Call<null>;
   /** Releases in the background. */
   abandon(): void;
   /** Like `abandon`, if no work has begun. A job's run is withdrawn. */

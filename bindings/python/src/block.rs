@@ -34,6 +34,8 @@ impl Block {
     fn __enter__(slf: Bound<'_, Self>) -> PyResult<Bound<'_, Self>> {
         let held = held_of(slf.as_any())?;
         let Held { hold, blocks } = held.get();
+        // Mark the work before the check, or a close could release the lock between the two.
+        hold.begin_blocking_work();
         hold.ensure_held().inspect_err(|_| hold.abandon()).map_err(Raised::from)?;
         locked(blocks).enter();
         Ok(slf)
@@ -109,8 +111,10 @@ pub(crate) struct Scope {
 
 #[pymethods]
 impl Scope {
+    /// Ties a hold to a block that has begun, so the hold counts as running work.
     #[new]
-    const fn new(held: Py<Held>) -> Self {
+    fn new(held: Py<Held>) -> Self {
+        held.get().hold.begin_work();
         Self { held, block: None }
     }
 }

@@ -78,6 +78,10 @@ impl Held {
         Ok(self.hold.end(Ending::Succeed)?.map(Call::from))
     }
 
+    fn await_release(&self) -> Result<Option<Call>> {
+        Ok(self.hold.await_release()?.map(Call::from))
+    }
+
     fn fail(&self, code: Option<i32>) -> Result<Option<Call>> {
         Ok(self.hold.end(Ending::Fail(code))?.map(Call::from))
     }
@@ -88,6 +92,10 @@ impl Held {
 
     fn abandon(&self) {
         self.hold.abandon();
+    }
+
+    fn end_lost(&self) -> Option<Call> {
+        self.hold.end_lost().map(Call::from)
     }
 
     fn discard(&self) {

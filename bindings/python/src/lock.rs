@@ -64,8 +64,8 @@ impl Client {
         Ok(Call(self.0.open_new(duration("max_ttl", max_ttl)?)?))
     }
 
-    fn close(&self) -> Option<Call> {
-        self.0.close().map(Call)
+    fn close(&self, shares_thread: bool) -> Option<Call> {
+        self.0.close(shares_thread).map(Call)
     }
 }
 

@@ -128,8 +128,9 @@ class Hold:
         if not self._held.is_open():
             return None
         if loss := self._loss():
-            # Release in the background and raise at once, since the servers may be out of reach.
-            self._held.abandon()
+            # Unless the client was closed, raise at once, since the servers may be out of reach.
+            if call := self._held.end_lost():
+                return call
             raise loss
         return self._held.release()
 

@@ -147,14 +147,18 @@ class Client(ClientBase):
         return [Server(**one) for one in _wait.wait(call)]
 
     def close(self) -> None:
-        """Ends all waits, releases all locks that are still held, and disconnects.
+        """Ends all waits and leases, and disconnects.
 
-        The exit of the process does the same, so this is optional.
+        A ``with`` block that is still running loses its lease, and this call waits up to 2 s for
+        it. The block keeps its key until it ends or the TTL does, and releases the key even after
+        this call has returned. All other guards are released at once.
+
+        The exit of the process releases all locks, so this is optional.
 
         Raises:
             Unavailable: Some releases were not answered within 2 s. Their keys expire.
         """
-        if call := self._native.close():
+        if call := self._native.close(shares_thread=_wait.is_cooperative()):
             try:
                 _wait.wait(call)
             finally:

@@ -198,13 +198,17 @@ class _Block(_base.Hold, _native.Block):
 
 class _Releasable(_Block):
     def release(self) -> None:
-        """Releases the lock. A second call does nothing.
+        """Releases the lock.
+
+        A further call waits up to 2 s for a release that is not confirmed yet. It succeeds once
+        that is confirmed, or the TTL has passed.
 
         Raises:
             Lost: The lease had ended before.
             Unavailable: The release is not confirmed yet. The engine repeats it.
+            Closed: The client was closed before the release was confirmed.
         """
-        if call := self._held.release():
+        if call := self._held.release() or self._held.await_release():
             wait(call)
 
 
@@ -236,15 +240,15 @@ class Run(_Block, _base.RunHold):
 
     def succeed(self) -> None:
         """Records that the job is done for this period, and releases the lock."""
-        if call := self._held.release():
+        if call := self._held.release() or self._held.await_release():
             wait(call)
 
     def fail(self, code: int | None = None) -> None:
         """Records that the job failed, with its exit code if it has one, and releases the lock."""
-        if call := self._fail(code):
+        if call := self._fail(code) or self._held.await_release():
             wait(call)
 
     def withdraw(self) -> None:
         """Leaves the job to other clients. This does not count as an attempt."""
-        if call := self._held.withdraw():
+        if call := self._held.withdraw() or self._held.await_release():
             wait(call)

@@ -88,8 +88,8 @@ class ScheduledJob:
     def stop(self) -> None:
         """Ends the wait, and returns when a running job has ended and is recorded.
 
-        Inside the work, it returns at once. Close the client only afterwards, since that takes the
-        lock from a running job. A normal exit of Python stops all jobs too.
+        Inside the work, it returns at once. Close the client only afterwards, since that ends the
+        lease of a running job. A normal exit of Python stops all jobs too.
         """
         _stop(self._loops())
 

@@ -134,9 +134,12 @@ def _kind_of_user() -> object:
 
     gevent ties a socket to its thread, while any thread can use a plain socket.
     """
-    if socket.socket.__module__ == "socket":
-        return None
-    return threading.get_native_id()
+    return threading.get_native_id() if is_cooperative() else None
+
+
+def is_cooperative() -> bool:
+    """Whether other greenlets run on a thread while it waits, as under gevent."""
+    return socket.socket.__module__ != "socket"
 
 
 # Drop the inherited bells right after a fork, which closes their sockets. A daemon closes all its

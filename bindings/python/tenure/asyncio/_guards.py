@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Coroutine, Generator, Iterable, Sequence
-from contextlib import AbstractAsyncContextManager
+from contextlib import AbstractAsyncContextManager, suppress
 from types import TracebackType
 from typing import Any, Generic, TypeVar
 
@@ -261,7 +261,9 @@ class _Block(_base.Hold, _native.AsyncBlock):
             self._held.abandon()
             return
         if watch and watch.loss:
-            self._held.abandon()
+            if call := self._held.end_lost():
+                with suppress(Lost):
+                    await wait(call)
             if error is None or (is_only_loss and isinstance(error, asyncio.CancelledError)):
                 # The loss may have cancelled the block while it was rolling back after a `Refused`.
                 # If so, raise that `Refused`, but only if this guard was refused. In a retry inside
@@ -310,16 +312,20 @@ def _refusal_before(error: BaseException | None) -> Refused | None:
 
 class _Releasable(_Block):
     async def release(self) -> None:
-        """Releases the lock. A second call does nothing.
+        """Releases the lock.
 
         It first waits for the commits that have begun. If one fails, it releases, and raises that.
+
+        A further call waits up to 2 s for a release that is not confirmed yet. It succeeds once
+        that is confirmed, or the TTL has passed.
 
         Raises:
             Lost: The lease had ended before.
             Unavailable: The release is not confirmed yet. The engine repeats it.
+            Closed: The client was closed before the release was confirmed.
         """
         await self._await_commits()
-        if call := self._held.release():
+        if call := self._held.release() or self._held.await_release():
             await wait(call)
         self._commits.raise_unseen()
 
@@ -357,17 +363,17 @@ class Run(_Block, _base.RunHold):
         It first waits for the commits that have begun. If one fails, so does the job.
         """
         await self._await_commits()
-        if call := self._held.release():
+        if call := self._held.release() or self._held.await_release():
             await wait(call)
 
     async def fail(self, code: int | None = None) -> None:
         """Records that the job failed, with its exit code if it has one, and releases the lock."""
-        if call := self._fail(code):
+        if call := self._fail(code) or self._held.await_release():
             await wait(call)
 
     async def withdraw(self) -> None:
         """Leaves the job to other clients. This does not count as an attempt."""
-        if call := self._held.withdraw():
+        if call := self._held.withdraw() or self._held.await_release():
             await wait(call)
 
 

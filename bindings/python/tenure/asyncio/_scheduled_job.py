@@ -82,7 +82,7 @@ class ScheduledJob:
         """Ends the wait, and returns when a running job has ended and is recorded.
 
         Inside the work, it returns at once. Cancelling this call does not cancel the job. Close the
-        client only afterwards, since that takes the lock from a running job.
+        client only afterwards, since that ends the lease of a running job.
         """
         if self._runs is not None:
             self._runs.stop()
