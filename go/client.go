@@ -2,7 +2,6 @@ package tenure
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -48,6 +47,8 @@ type Client struct {
 	acquisitions task.Group
 	// results tracks the jobs whose result is on its way to the server.
 	results task.Group
+	// interrupted tracks the guards whose work was running at Close, until their releases have begun.
+	interrupted task.Group
 	// releases tracks the releases and undos that the server has not answered yet.
 	releases task.Group
 	// tasks tracks the background goroutines. It is allocated separately, or they would keep the Client from being
@@ -113,52 +114,6 @@ func (c *Client) start(links servers) {
 	c.pending = flow.NewPendingReleases()
 	closed := c.closed
 	c.tasks.Start(func() { closeWhenDropped(self, closed, links) })
-}
-
-// Close ends all waits, releases all guards, and disconnects. Other clients may have those locks at
-// once, so stop the work under them first. A MinHold still keeps its lock. The result of a job that
-// has ended is recorded before its lock is released.
-//
-// It returns [ErrUnavailable] if the server answers no release for 2 s. Those keys end with their TTL.
-func (c *Client) Close() error { return c.close() }
-
-func (c *Client) closeOnce() error {
-	c.beginClose()
-	c.servers.EndAttempts()
-	// End the waits first, or a release would hand its lock to a waiter of this very client.
-	c.acquisitions.ShutAndWait()
-	c.queues.close()
-	// Only the holder can write a job's result, so no release may overtake it.
-	c.results.ShutAndWait()
-	for _, guard := range c.unreleased() {
-		guard.abandon("the client was closed")
-	}
-
-	err := c.awaitReleases()
-	c.endClose()
-	c.servers.Close()
-	c.tasks.ShutAndWait()
-	return err
-}
-
-// awaitReleases waits for all releases to end, and fails only if the server falls silent. It has no fixed timeout,
-// since thousands of releases take a while.
-func (c *Client) awaitReleases() error {
-	done := make(chan struct{})
-	c.tasks.Start(func() {
-		c.releases.ShutAndWait()
-		close(done)
-	})
-	for {
-		before := c.servers.Answers()
-		if _, isDone := receiveWithin(done, maxLimit); isDone {
-			return nil
-		}
-		if c.servers.Answers() == before {
-			return fmt.Errorf("tenure: closing: %w: some releases were not answered, so their keys "+
-				"stay until their TTL ends", ErrUnavailable)
-		}
-	}
 }
 
 // sleep waits for span, and reports false if the client is closed first.

@@ -51,11 +51,17 @@ type Guard struct {
 	fenceDue clock.Instant
 	// longestTTL is the longest TTL that was requested for this lease, which bounds how long its key can last.
 	longestTTL time.Duration
+	// lastRequest is when a request that sets the key's TTL was last sent or answered.
+	lastRequest clock.Instant
 	// unsettledRenewals counts the renewals that are under way, or of which a copy may still reach the server.
 	unsettledRenewals int
 	// failure is why the last renewal has failed, if it has.
 	failure    error
 	isReleased bool
+	// isWorking says that Run or Once is doing work under the lease, so that Close must not release it.
+	isWorking bool
+	// isInterrupted says that Close has found that work running, and isLostByClose that the lease was valid until then.
+	isInterrupted, isLostByClose bool
 }
 
 // newGuard begins the lease of a call that began at the given time of the lock's meter.
@@ -79,6 +85,7 @@ func newGuard(ctx context.Context, granted *grant, began time.Duration) *Guard {
 		renewAt:      nextRenewal(sent, options.TTL),
 		fenceDue:     sent.Add(fenceInterval),
 		longestTTL:   options.TTL,
+		lastRequest:  clock.Now(),
 	}
 	if options.ManualRenewal {
 		g.renewAt = never
@@ -174,10 +181,10 @@ func (g *Guard) Extend(ctx context.Context, ttl time.Duration) error {
 
 // Release ends the lease, and hands the lock to the next waiter. It waits up to 2 s for a connection, and
 // 2 s more for the answer, even if the context has ended, so it is right for a defer.
-// A second call returns the same result.
 //
 // It returns [ErrLost] at once if the lease had ended before. After [ErrUnavailable], the client
-// repeats the release in the background.
+// repeats the release in the background. A further call waits up to 2 s for that, and returns nil once the release is
+// confirmed or the TTL has passed, or [ErrClosed] if the client is closed first. Any other result is just repeated.
 //
 // Pass the context of the work. If it has ended, and the holder had waited in the lock's queue, the release tells the
 // server that the holder ran out of time. After three such reports in a row, the server treats the lock as overloaded.
@@ -187,18 +194,58 @@ func (g *Guard) Release(ctx context.Context) error {
 	if g == nil {
 		return nil
 	}
+	isFirst, err := g.releaseOnce(ctx)
+	if !isFirst && errors.Is(err, ErrUnavailable) {
+		return g.awaitRepeatedRelease()
+	}
+	return err
+}
+
+// endWork releases the lock at the end of Run. It does not wait again if the work has already tried to release it.
+func (g *Guard) endWork(ctx context.Context) error {
+	_, err := g.releaseOnce(ctx)
+	return err
+}
+
+// releaseOnce begins the release unless an earlier call has, and returns the result of its first request.
+func (g *Guard) releaseOnce(ctx context.Context) (isFirst bool, _ error) {
 	g.noteCutOff(ctx)
 	answered, loss, isFirst := g.end(errReleased)
 	if !isFirst {
 		<-g.released
-		return g.result
+		return false, g.result
 	}
 	g.result = loss
 	if loss == nil {
 		g.result = <-answered
+	} else if g.isInterrupted {
+		// Close may have returned already, and the process may exit as soon as this call does.
+		<-answered
 	}
 	close(g.released)
-	return g.result
+	return true, g.result
+}
+
+// awaitRepeatedRelease waits for a release whose first request has failed, and which the client repeats.
+func (g *Guard) awaitRepeatedRelease() error {
+	g.mu.Lock()
+	drift := g.longestTTL - clock.Trusted(g.longestTTL)
+	expiry := g.lastRequest.Add(g.longestTTL).Add(drift)
+	g.mu.Unlock()
+	closed := g.lock.client.closed
+	select {
+	case <-g.release.confirmed:
+	case <-closed.Done():
+	case <-time.After(min(maxLimit, clock.Until(expiry))):
+	}
+	switch {
+	case g.release.isConfirmed() || clock.Until(expiry) <= 0:
+		return nil
+	case closed.Err() != nil:
+		return g.release.closedError()
+	default:
+		return g.result
+	}
 }
 
 var errReleased = errors.New("it was released")
@@ -216,14 +263,6 @@ func (g *Guard) noteCutOff(ctx context.Context) {
 	}
 }
 
-// abandon releases the lock on behalf of a holder that has not done so. That holder's Release then returns [ErrLost].
-func (g *Guard) abandon(why string) {
-	if _, _, isFirst := g.end(errors.New(why)); isFirst {
-		g.result = g.Err()
-		close(g.released)
-	}
-}
-
 // end ends the lease and starts the release, unless the guard is already released. It returns the channel for the
 // release's result, and the loss if the lease had ended before.
 func (g *Guard) end(why error) (answered <-chan error, loss error, isFirst bool) {
@@ -232,9 +271,16 @@ func (g *Guard) end(why error) (answered <-chan error, loss error, isFirst bool)
 	if g.isReleased {
 		return nil, nil, false
 	}
+	answered, loss = g.beginRelease(why)
+	return answered, loss, true
+}
+
+// beginRelease is [Guard.end] for a guard that is not released yet. The caller holds g.mu.
+func (g *Guard) beginRelease(why error) (answered <-chan error, loss error) {
 	g.isReleased = true
 	loss = g.checkClock()
-	if loss != nil {
+	stillHasKey := g.isLostByClose && clock.Now() < g.trustedUntil
+	if loss != nil && !stillHasKey {
 		// The lease was lost, so another client may have held the lock since. Drop the MinHold, which would keep the
 		// key after the release.
 		g.release.cooling = ""
@@ -247,7 +293,10 @@ func (g *Guard) end(why error) (answered <-chan error, loss error, isFirst bool)
 	answered = g.release.start(g.values, g.longestTTL)
 	// Forget the guard only after its release has started, so that Close always finds either the guard or the release.
 	g.lock.client.forget(g)
-	return answered, loss, true
+	if g.isInterrupted {
+		g.lock.client.interrupted.Leave()
+	}
+	return answered, loss
 }
 
 // checkClock ends a lease whose time is over, and returns the loss. The caller holds g.mu.

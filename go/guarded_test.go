@@ -137,7 +137,7 @@ func TestALossBeforeTheCommitLeavesIsARefusal(t *testing.T) {
 		s, guard := w.shop(), w.hold(w.user().lock)
 		// The lease ends while go-redis logs in, and the connection fails.
 		s.set(func(command) verdict {
-			guard.abandon("the test has ended it")
+			guard.endAtClose()
 			return loseReply
 		})
 		w.fails(s.sell(guard.Context(), guard), ErrLost, ErrRefused)

@@ -29,6 +29,7 @@ func (r *startedRun) elapsed() time.Duration { return time.Duration(clock.Now() 
 func (r *startedRun) run(ctx context.Context, work func(context.Context, *JobRun) error) (err error) {
 	lock := r.guard.lock
 	hasSucceeded := false
+	r.guard.setWorking(true)
 	defer func() {
 		recorded := r.finish(hasSucceeded)
 		// Ignore the error: only the holder can write the record, so a loss after it is harmless.
@@ -51,10 +52,12 @@ func (r *startedRun) run(ctx context.Context, work func(context.Context, *JobRun
 // finish records the result. It also tries that after the lease has ended, since the key may still be there.
 func (r *startedRun) finish(hasSucceeded bool) error {
 	lock := r.guard.lock
-	if !lock.client.results.Enter() {
-		return lock.failure(recordingRun, ErrLost, errors.New("the client was closed before the job had ended"))
+	// If Close has begun, it waits for this record as a part of the work.
+	if lock.client.results.Enter() {
+		defer lock.client.results.Leave()
+		// Once the result is recorded, Close may release the lock, and has no loss to report.
+		defer r.guard.setWorking(false)
 	}
-	defer lock.client.results.Leave()
 	loss := r.guard.Err()
 	err := r.insistOn(r.guard.values, job.Result(r.start, hasSucceeded, r.elapsed()))
 	if err != nil && loss != nil {

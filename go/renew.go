@@ -86,6 +86,7 @@ func (g *Guard) reportFailedRenewal(failure error) {
 func (g *Guard) raiseTTL(ctx context.Context, ttl time.Duration, withFence bool) error {
 	g.mu.Lock()
 	g.longestTTL = max(g.longestTTL, ttl)
+	g.lastRequest = clock.Now()
 	g.unsettledRenewals++
 	g.mu.Unlock()
 	sent := clock.Now()
@@ -111,6 +112,7 @@ func (g *Guard) applyRenewal(result transport.Result, sent clock.Instant, ttl ti
 	}
 	switch result.Kind {
 	case wire.Renewed:
+		g.lastRequest = clock.Now()
 		g.trustedUntil = max(g.trustedUntil, sent.Add(clock.Trusted(ttl)))
 	case wire.Gone, wire.Held, wire.WrongType:
 		g.lose(lossOf(result.Answer))

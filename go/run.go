@@ -51,7 +51,8 @@ func (s *LockSet) RunWithin(ctx context.Context, wait time.Duration, work func(c
 // anyGuard is a [Guard] or a [SetGuard].
 type anyGuard interface {
 	Err() error
-	Release(context.Context) error
+	setWorking(bool)
+	endWork(context.Context) error
 	atEnd(context.CancelCauseFunc)
 	awaitCommits() error
 }
@@ -66,7 +67,8 @@ func runLocked[G anyGuard](ctx context.Context, lock anyLock, acquire acquirer[G
 	if err != nil {
 		return &runError{lock: lock, ofLock: err}
 	}
-	defer func() { err = resultOfRun(lock, err, guard.Release(ctx)) }()
+	guard.setWorking(true)
+	defer func() { err = resultOfRun(lock, err, guard.endWork(ctx)) }()
 	if err := work(bind(ctx, guard), guard); err != nil {
 		return err
 	}

@@ -24,7 +24,7 @@ import (
 // time was missed less than catchUp ago. Ten minutes cover a restart of all instances, and zero turns this off.
 //
 // ctx ends only the waiting: a running job finishes and is recorded, and the result is then nil. The work's context has
-// the values of ctx, and ends with the lease. Call [Client.Close] afterwards, since it takes the lock from a running job.
+// the values of ctx, and ends with the lease. Call [Client.Close] afterwards, since it ends the lease of a running job.
 //
 // An error or a panic of the work is recorded as a failure. The client's logger gets those, and every 10 s an error of
 // the lock, such as an outage or a wrong password. None of them ends the call. It returns [ErrInvalid] at once for bad

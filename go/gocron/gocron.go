@@ -66,6 +66,8 @@ type Elector struct {
 
 	mu   sync.Mutex
 	term *tenure.Guard
+	// resigned is the last term, for as long as its release is not confirmed.
+	resigned *tenure.Guard
 }
 
 var _ gocron.Elector = (*Elector)(nil)
@@ -103,13 +105,17 @@ func (e *Elector) Term() *tenure.Guard {
 }
 
 // Resign lets another scheduler lead at once. Call it after the scheduler has shut down.
+// After [tenure.ErrUnavailable], a further call waits for the release, as [tenure.Guard.Release] does.
 func (e *Elector) Resign(ctx context.Context) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	term := e.term
-	e.term = nil
-	if term == nil {
-		return nil
+	if e.term != nil {
+		e.resigned = e.term
+		e.term = nil
 	}
-	return term.Release(ctx)
+	err := e.resigned.Release(ctx)
+	if err == nil || errors.Is(err, tenure.ErrLost) {
+		e.resigned = nil
+	}
+	return err
 }

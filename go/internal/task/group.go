@@ -3,11 +3,13 @@ package task
 
 import "sync"
 
-// Group is a [sync.WaitGroup] that refuses new members once ShutAndWait has been called.
+// Group is like a [sync.WaitGroup], but refuses new members once ShutAndWait has been called.
 type Group struct {
 	mu      sync.Mutex
 	isShut  bool
-	members sync.WaitGroup
+	members int
+	// idle is closed when the last member leaves. It is nil unless somebody waits for that.
+	idle chan struct{}
 }
 
 // Enter adds the caller to the group, and reports false if the group is shut. After true, the caller must call Leave.
@@ -17,12 +19,35 @@ func (g *Group) Enter() bool {
 	if g.isShut {
 		return false
 	}
-	g.members.Add(1)
+	g.members++
 	return true
 }
 
 // Leave removes a member that Enter has added.
-func (g *Group) Leave() { g.members.Done() }
+func (g *Group) Leave() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.members--
+	if g.members == 0 && g.idle != nil {
+		close(g.idle)
+		g.idle = nil
+	}
+}
+
+// Idle returns a channel that is closed as soon as the group has no member. New members may enter meanwhile.
+func (g *Group) Idle() <-chan struct{} {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.members == 0 {
+		done := make(chan struct{})
+		close(done)
+		return done
+	}
+	if g.idle == nil {
+		g.idle = make(chan struct{})
+	}
+	return g.idle
+}
 
 // Start runs a task in the background. It reports false if the group is shut.
 func (g *Group) Start(task func()) bool {
@@ -41,5 +66,5 @@ func (g *Group) ShutAndWait() {
 	g.mu.Lock()
 	g.isShut = true
 	g.mu.Unlock()
-	g.members.Wait()
+	<-g.Idle()
 }
