@@ -20,6 +20,7 @@ mod options;
 mod ping;
 mod policy;
 mod prefix;
+mod redirection;
 mod run;
 #[cfg(feature = "cron")]
 mod schedule;

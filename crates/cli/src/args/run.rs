@@ -14,6 +14,7 @@ use super::{
     heading,
     options::{self, ServerArgs},
     prefix::{self, Prefix},
+    redirection,
     settings::AcquireSettings,
     share,
 };
@@ -222,6 +223,9 @@ impl RunArgs {
             let word = options::misplaced(&word);
             let what = format!("there is a command in -c, and another one, {word}, after the KEY");
             return Err(Failure::new(exit::USAGE, what).hint("give one of them"));
+        }
+        if let Some(code) = &string {
+            redirection::check(&shell, code)?;
         }
         let mut words = string
             .map_or_else(Vec::new, |command| vec![shell.clone(), "-c".into(), command])

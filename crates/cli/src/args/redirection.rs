@@ -1,0 +1,128 @@
+//! Refuses `-c 'job &> log'` if the shell would run the job in the background.
+//!
+//! In bash, `&>` redirects both outputs. dash reads it as `job &` and an empty command, so it exits
+//! with success at once, and the job runs on without the lock.
+
+use std::{
+    ffi::OsStr,
+    io::Read as _,
+    process::{Command, Stdio},
+};
+
+use crate::{
+    exit,
+    failure::{Failure, quoted},
+};
+
+/// Checks the string of `-c`.
+///
+/// # Errors
+///
+/// A [`Failure`] that does not repeat the string, since it may contain a secret.
+pub(super) fn check(shell: &OsStr, code: &OsStr) -> Result<(), Failure> {
+    if !has_operator(code.as_encoded_bytes()) || !misreads_operator(shell) {
+        return Ok(());
+    }
+    let what = format!(
+        "-c contains &>, but the shell {} reads that as & and >, so the command would run in the \
+         background, without the lock",
+        quoted(shell.as_encoded_bytes())
+    );
+    Err(Failure::new(exit::USAGE, what).hint("add --shell bash, or write >FILE 2>&1"))
+}
+
+/// Asks the shell itself, since `sh` is dash on some systems and bash on others. A shell that
+/// cannot start is reported later, when it is to run the command.
+fn misreads_operator(shell: &OsStr) -> bool {
+    let mut trial = Command::new(shell);
+    trial.args(["-c", "echo misread &>/dev/null"]);
+    trial.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());
+    let Ok(mut trial) = trial.spawn() else { return false };
+    let mut printed = String::new();
+    if let Some(mut output) = trial.stdout.take() {
+        _ = output.read_to_string(&mut printed);
+    }
+    // The wait fails if SIGCHLD is ignored, which would make `Command::output` lose the text.
+    _ = trial.wait();
+    printed.lines().any(|line| line == "misread")
+}
+
+/// Whether the code has `&>` outside of quotes and comments. The search ends at the text of a
+/// here-document, which is often meant for another program.
+fn has_operator(mut code: &[u8]) -> bool {
+    // What ends each quotation, comment or substitution that is open, with the innermost last.
+    let mut closers: Vec<u8> = Vec::new();
+    let mut begins_word = true;
+    let mut expects_document = false;
+    while let [byte, rest @ ..] = code {
+        let closer = closers.last().copied();
+        let mut skipped = 0;
+        match (closer, *byte, rest.first()) {
+            (None | Some(b')' | b'`' | b'\n'), b'\n', _) if expects_document => return false,
+            (Some(closer), byte, _) if byte == closer => _ = closers.pop(),
+            (Some(b'\'' | b'\n'), ..) => {}
+            (_, b'\\', _) => skipped = 1,
+            (_, b'$', Some(opener @ (b'(' | b'{'))) => {
+                closers.push(if *opener == b'(' { b')' } else { b'}' });
+                skipped = 1;
+            }
+            (_, b'"' | b'`', _) => closers.push(*byte),
+            (Some(b'"' | b'}'), ..) => {}
+            (_, b'\'', _) => closers.push(b'\''),
+            (_, b'(', _) => closers.push(b')'),
+            (_, b'#', _) if begins_word => closers.push(b'\n'),
+            (_, b'<', Some(b'<')) => expects_document = true,
+            (_, b'&', Some(b'&')) => skipped = 1,
+            (_, b'&', Some(b'>')) => return true,
+            _ => {}
+        }
+        begins_word = byte.is_ascii_whitespace() || b";&|(".contains(byte);
+        code = rest.get(skipped..).unwrap_or_default();
+    }
+    false
+}
+
+#[cfg(test)]
+mod tests {
+    use super::has_operator;
+
+    #[test]
+    fn the_operator_is_found_wherever_the_shell_would_parse_it() {
+        for code in [
+            "job &> log",
+            "job&>>log",
+            "a && b &>/dev/null",
+            "(cd /; job) &> log",
+            "job \"it's\" '\"' \\' &> log",
+            "job 'a\\' &> log",
+            "job $# a#b ${#c} &> log",
+            "# it's a comment\njob &> log",
+            "job <<END &> log\ntext\nEND",
+            "echo \"$(job &> log)\"",
+            "job \"$(date +'%F')\" \"`date`\" &> log",
+        ] {
+            assert!(has_operator(code.as_bytes()), "{code}");
+        }
+    }
+
+    #[test]
+    fn the_same_characters_are_harmless_as_text() {
+        for code in [
+            "job >log 2>&1 &",
+            "job & > log",
+            "job &&>done",
+            "job \\&>log",
+            "bash -c 'job &> log'",
+            "bash -c \"job \\\" &> log\"",
+            "job # not &> log",
+            "bash <<END\njob &> log\nEND",
+            "bash <<END # why\njob &> log\nEND",
+            "echo \"$(sed \"s/.*/<&>/\" list)\"",
+            "echo \"`sed \"s/.*/<&>/\" list`\"",
+            "echo ${TAG:-<&>}",
+            "job \\",
+        ] {
+            assert!(!has_operator(code.as_bytes()), "{code}");
+        }
+    }
+}
