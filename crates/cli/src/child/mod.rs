@@ -4,6 +4,7 @@ mod freeze;
 mod orphans;
 pub(crate) mod program;
 mod terminal;
+mod ties;
 pub(crate) mod witness;
 
 use std::{
@@ -21,7 +22,7 @@ use rustix::{
     },
 };
 
-pub(crate) use self::{orphans::Remaining, terminal::Terminal};
+pub(crate) use self::{orphans::Remaining, terminal::Terminal, ties::Ties};
 use crate::{
     exit,
     messages::print_message,

@@ -15,7 +15,7 @@ use super::{
 };
 use crate::{
     args::RunArgs,
-    child::{Child, ChildState, CommandEnd, Survivors, Terminal},
+    child::{Child, ChildState, CommandEnd, Survivors, Terminal, Ties},
     events::{Event, Events},
     messages::print_message,
     system::{Deadline, Moment, ProcessInfo, Recipients, stop},
@@ -110,6 +110,7 @@ impl<'a> Supervisor<'a> {
         events: &mut Events,
         mut outer: Option<OuterWatch<'_>>,
     ) -> Ended {
+        let mut ties = Ties::new(&self.child);
         let mut losses: Vec<_> = self.leases.iter().map(|lease| Box::pin(lease.lost())).collect();
         let end = loop {
             match self.child.try_wait() {
@@ -132,6 +133,9 @@ impl<'a> Supervisor<'a> {
                 ChildState::Running => {}
             }
             let until = self.check(events, &mut losses);
+            // After a loss, a search for process groups could delay the kill.
+            let is_ending = self.ending.is_some();
+            let until = if is_ending { until } else { ties.update(&self.child).min(until) };
             let until = self.forward_when_due().map_or(until, |due| due.min(until));
             let until = self.offer_terminal().map_or(until, |next| next.min(until));
             let until = outer.as_mut().map_or(until, |outer| outer.poll(events).min(until));

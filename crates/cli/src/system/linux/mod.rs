@@ -4,10 +4,12 @@ mod deadline;
 mod processes;
 mod reserved;
 mod timer;
+mod tripwire;
 
 pub(crate) use self::{
     deadline::Deadline,
     processes::{ProcessInfo, adopt_orphans, descendants, die_with_parent},
     reserved::{RESERVED, ignore_reserved, is_reserved_ignored},
     timer::{SystemTimer, since_start},
+    tripwire::Tripwire,
 };

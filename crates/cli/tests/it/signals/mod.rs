@@ -4,6 +4,7 @@ mod draining;
 mod forwarded;
 mod inherited;
 mod job_control;
+mod killed;
 mod namespace;
 mod pid_1;
 mod stops;
