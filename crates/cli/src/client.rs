@@ -75,9 +75,16 @@ pub(crate) fn lock(client: &Client, key: &OsStr, share: Option<Share>) -> Lock {
 }
 
 /// Returns the addresses to pass to a child process. Each address names its own password file, so
-/// that no other server gets the password.
+/// that no other server gets the password. A password from a configuration file is passed in memory,
+/// since logs and crash reports print the environment.
 pub(crate) fn addresses_for_command(server: &ServerArgs) -> String {
-    builder(server).absolute_addresses()
+    let builder = builder(server);
+    if !server.is_configured {
+        return builder.absolute_addresses();
+    }
+    let (addresses, _) =
+        &**server.passed_on.get_or_init(|| builder.addresses_without_passwords().into());
+    addresses.clone()
 }
 
 fn builder(server: &ServerArgs) -> &ClientBuilder {

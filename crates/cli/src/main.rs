@@ -37,7 +37,9 @@ fn main() -> ExitCode {
     }
     system::outlive_file_limits();
     events::end_by_signals();
-    let parsed = args::parse(std::env::args_os());
+    let line: Vec<_> = std::env::args_os().collect();
+    args::hide_secrets(&line);
+    let parsed = args::parse(line);
     let is_help = matches!(parsed, Ok(CommandLine::Text(_) | CommandLine::Empty(_)));
     let unreadable = if is_help { Vec::new() } else { args::unreadable_files() };
     for file in &unreadable {

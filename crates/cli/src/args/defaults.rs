@@ -12,7 +12,7 @@ use clap::{
 };
 use toml::{Table, Value};
 
-use super::{VERBS, config_file};
+use super::{VERBS, config_file, inherited_servers};
 use crate::{
     exit,
     failure::{Failure, quoted},
@@ -130,7 +130,9 @@ impl Defaults {
         if values.is_empty() || values.iter().any(|value| value.trim().is_empty()) {
             return Err(format!("{name} is empty"));
         }
-        if variable.is_some_and(|name| env::var_os(name).is_some_and(|value| !value.is_empty())) {
+        if let Some(overriding) = variable.and_then(env::var_os).filter(|value| !value.is_empty())
+            && !inherited_servers::are_copy_of(&overriding, &values)
+        {
             return Ok(());
         }
         let verb = verb.map(|verb| verb.get_name().to_owned());

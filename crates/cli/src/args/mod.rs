@@ -12,6 +12,7 @@ mod force;
 mod heading;
 #[cfg(test)]
 mod help_tests;
+mod inherited_servers;
 mod list;
 #[cfg(test)]
 mod manual;
@@ -25,6 +26,7 @@ mod run;
 #[cfg(feature = "cron")]
 mod schedule;
 mod script;
+mod secrets;
 mod selection;
 mod settings;
 mod share;
@@ -53,6 +55,7 @@ pub(crate) use self::{
         AcquireArgs, DEFAULT_MAX_TTL, ExtendArgs, InitArgs, LockArgs, ReleaseArgs, StatusArgs,
         StealArgs, TOKEN, WaitArgs,
     },
+    secrets::hide_secrets,
     settings::AcquireSettings,
 };
 use crate::{exit, failure::Failure};

@@ -3,8 +3,9 @@
 use std::{
     env,
     ffi::{OsStr, OsString},
+    fs::File,
     os::unix::ffi::OsStringExt as _,
-    sync::OnceLock,
+    sync::{Arc, OnceLock},
     time::Duration,
 };
 
@@ -100,11 +101,22 @@ pub(crate) struct ServerArgs {
     /// Caches the client builder, since it holds what was read from pipes, which can be read only
     /// once.
     pub(crate) builder: OnceLock<ClientBuilder>,
+    /// Whether the addresses come from a configuration file, which may be private.
+    pub(crate) is_configured: bool,
+    /// Caches the configured addresses as a child process gets them, and keeps the files with their
+    /// passwords open.
+    pub(crate) passed_on: OnceLock<Arc<(String, Vec<File>)>>,
 }
 
 impl ServerArgs {
     const fn new(addresses: String, password_file: Option<String>) -> Self {
-        Self { addresses, password_file, builder: OnceLock::new() }
+        Self {
+            addresses,
+            password_file,
+            builder: OnceLock::new(),
+            is_configured: false,
+            passed_on: OnceLock::new(),
+        }
     }
 
     /// Whether there are several addresses, which make a quorum.
@@ -156,7 +168,9 @@ pub(super) fn server(matches: &ArgMatches) -> Result<ServerArgs, Failure> {
         None if ignored_defaults(matches).any(|option| option == "password-file") => String::new(),
         None => of_environment("TENURE_PASSWORD_FILE")?,
     };
-    Ok(ServerArgs::new(addresses, Some(file).filter(|path| !path.is_empty())))
+    let server = ServerArgs::new(addresses, Some(file).filter(|path| !path.is_empty()));
+    let is_configured = matches.value_source("server") == Some(ValueSource::DefaultValue);
+    Ok(ServerArgs { is_configured, ..server })
 }
 
 /// Explains both ways to name a server.

@@ -16,7 +16,7 @@ pub(crate) use self::{
     descriptors::{Standard, inherited},
     found::is_ignored,
     groups::{group_of, session_leader},
-    platform::{Deadline, ProcessInfo, adopt_orphans, descendants},
+    platform::{Deadline, ProcessInfo, Tripwire, adopt_orphans, descendants, rewrite_arguments},
     signals::{
         ENDING, Recipients, block_terminal_stops, interrupt, outlive_file_limits, receive, stop,
     },

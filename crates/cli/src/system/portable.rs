@@ -2,7 +2,8 @@
 //!
 //! * Processes that leave the command's process group are not found. They survive a signal that
 //!   ends the command and the loss of a lease, and keep running while the shell job is suspended.
-//! * The command survives if tenure is killed.
+//! * The command and its descendants survive if tenure is killed.
+//! * Secrets among tenure's arguments stay in the process list.
 //! * An inner `tenure run` does not know when an outer one will kill it, so its lock ends with its
 //!   TTL.
 //! * The clock stops while the machine is suspended.
@@ -56,6 +57,22 @@ pub(crate) fn adopt_orphans() {}
 /// Does nothing, since there is no portable signal for the death of a parent.
 #[expect(clippy::unnecessary_wraps, reason = "it fails on Linux")]
 pub(crate) fn die_with_parent() -> io::Result<()> {
+    Ok(())
+}
+
+/// A stand-in that never exists, since only Linux lets a pipe send SIGKILL.
+#[derive(Debug)]
+pub(crate) struct Tripwire;
+
+impl Tripwire {
+    pub(crate) const fn new(_: Pid) -> Option<Self> {
+        None
+    }
+}
+
+/// Does nothing, since there is no portable way to change what the process list shows.
+#[expect(clippy::unnecessary_wraps, reason = "it fails on Linux")]
+pub(crate) fn rewrite_arguments(_: fn(&mut [u8])) -> io::Result<()> {
     Ok(())
 }
 

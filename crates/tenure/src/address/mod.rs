@@ -12,6 +12,7 @@ mod credentials;
 mod dialect;
 mod extent;
 mod file;
+mod passed_on;
 mod password;
 mod pipes;
 mod server;
@@ -32,6 +33,7 @@ pub(crate) use self::absolute::PATH;
 pub(crate) use self::absolute::absolute;
 pub use self::credentials::Credentials;
 pub(crate) use self::credentials::{CredentialSource, Login, SourceError};
+pub(crate) use self::passed_on::without_passwords;
 #[cfg(feature = "tls")]
 pub use self::tls::TlsOptions;
 #[cfg(feature = "tls")]

@@ -161,6 +161,15 @@ impl ClientBuilder {
         address::absolute(&self.addresses.join(","), &self.common)
     }
 
+    /// Like [`absolute_addresses`](Self::absolute_addresses), but on Linux each password is replaced
+    /// by a file in memory. The text is valid while the returned files are open.
+    // Public only for the command.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn addresses_without_passwords(&self) -> (String, Vec<std::fs::File>) {
+        address::without_passwords(&self.absolute_addresses())
+    }
+
     /// Checks the addresses and reads the files that they name, as [`connect`](Self::connect) does,
     /// but starts no thread. So a program can refuse a bad address before it forks, and connect in
     /// each child.

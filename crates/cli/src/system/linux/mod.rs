@@ -1,5 +1,6 @@
 //! What only Linux offers. `portable.rs` describes how other systems behave.
 
+mod arguments;
 mod deadline;
 mod processes;
 mod reserved;
@@ -7,6 +8,7 @@ mod timer;
 mod tripwire;
 
 pub(crate) use self::{
+    arguments::rewrite_arguments,
     deadline::Deadline,
     processes::{ProcessInfo, adopt_orphans, descendants, die_with_parent},
     reserved::{RESERVED, ignore_reserved, is_reserved_ignored},

@@ -8,3 +8,6 @@ mod durations;
 mod password_files;
 mod policy;
 mod schedules;
+mod secrets;
+mod stray_characters;
+mod unreadable;
