@@ -19,7 +19,7 @@ pub(crate) fn inspection(found: &Inspection) -> Value {
         ])
     };
     Value::Record(vec![
-        ("holder", held.map(|held| held.holder.to_string()).into()),
+        ("holder", held.map(|held| held.holder.with_value()).into()),
         ("ttl_left", held.and_then(|held| held.ttl_left.get()).into()),
         ("held_for", found.held_for().into()),
         ("last_fencing_token", found.last_number.into()),

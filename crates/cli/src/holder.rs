@@ -8,11 +8,21 @@ use crate::{duration::seconds, judgement::Outcome};
 
 /// The holder's label, how long it has held the lock, and when the TTL ends.
 pub(crate) fn described(inspection: &Inspection) -> Option<String> {
+    described_by(inspection, Holder::to_string)
+}
+
+/// Like [`described`], but shows a foreign value. That may be a secret, so this is only for a user
+/// who has asked to see the lock, and not for errors.
+pub(crate) fn described_with_value(inspection: &Inspection) -> Option<String> {
+    described_by(inspection, Holder::with_value)
+}
+
+fn described_by(inspection: &Inspection, name: fn(&Holder) -> String) -> Option<String> {
     let held = inspection.held.as_ref()?;
     if let Some(shares) = &inspection.shares {
         return Some(of_group(shares));
     }
-    let mut text = held.holder.to_string();
+    let mut text = name(&held.holder);
     if let (true, TtlLeft::Ends(left)) = (is_cooling_down(&held.holder), held.ttl_left) {
         return Some(format!("{text} (free in {})", seconds(left)));
     }

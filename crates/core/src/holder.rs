@@ -1,5 +1,5 @@
 //! The holder of a lock, as it is shown to people. This never includes the secret part of a tenure
-//! lock token.
+//! lock token. Errors and logs get only the length of a foreign value, which may be a secret too.
 
 use std::{borrow::Cow, fmt, sync::Arc, time::Duration};
 
@@ -107,12 +107,12 @@ pub struct LabelError {
 /// }
 /// ```
 #[non_exhaustive]
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 pub enum Holder {
     /// A client of tenure, with the label from its token.
     Tenure(HolderLabel),
     /// A client of another library, with the first [`Holder::MAX_FOREIGN_BYTES`] bytes of its
-    /// value, which are never interpreted.
+    /// value, which are never interpreted. `Display` and `Debug` show only their number.
     Foreign(Arc<[u8]>),
     /// The key holds a value that is not a string; this is the name of its type.
     ForeignType(Arc<str>),
@@ -181,6 +181,27 @@ impl Holder {
     pub const fn is_foreign(&self) -> bool {
         !matches!(self, Self::Tenure(_))
     }
+
+    /// Describes the holder with the beginning of a foreign value, for somebody who has asked to
+    /// see the lock. Errors and logs must use `Display` instead.
+    // Public only for the other crates of this workspace.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_value(&self) -> String {
+        let Self::Foreign(value) = self else { return self.to_string() };
+        let whose = if self.may_be_lock() { "another library's" } else { "the" };
+        format!("{whose} value {}", Shown::quoted(value).at_most(MAX_OF_VALUE))
+    }
+}
+
+impl fmt::Debug for Holder {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Tenure(label) => f.debug_tuple("Tenure").field(label).finish(),
+            Self::Foreign(_) => write!(f, "Foreign({self})"),
+            Self::ForeignType(name) => f.debug_tuple("ForeignType").field(name).finish(),
+        }
+    }
 }
 
 impl fmt::Display for Holder {
@@ -189,8 +210,14 @@ impl fmt::Display for Holder {
             Self::Tenure(label) if label.encoded().is_empty() => f.write_str("(no label)"),
             Self::Tenure(label) => label.fmt(f),
             Self::Foreign(value) => {
-                let whose = if self.may_be_lock() { "another library's" } else { "the" };
-                write!(f, "{whose} value {}", Shown::quoted(value).at_most(MAX_OF_VALUE))
+                let whose = if self.may_be_lock() { "another library's" } else { "a" };
+                match value.len() {
+                    1 => write!(f, "{whose} value of 1 byte"),
+                    bytes @ Self::MAX_FOREIGN_BYTES.. => {
+                        write!(f, "{whose} value of at least {bytes} bytes")
+                    }
+                    bytes => write!(f, "{whose} value of {bytes} bytes"),
+                }
             }
             Self::ForeignType(name) => {
                 write!(f, "a value of type {}", Shown::new(name.as_bytes()).at_most(MAX_OF_TYPE))
@@ -293,7 +320,21 @@ mod tests {
         {
             assert!(Holder::from_value(value).is_foreign(), "{value:?}");
         }
-        assert!(Holder::from_value(&[b'x'; 200]).to_string().len() < 120);
+        assert!(Holder::from_value(&[b'x'; 200]).with_value().len() < 120);
+    }
+
+    #[test]
+    fn only_the_length_of_a_foreign_value_is_displayed() {
+        for (value, expected) in [
+            (&b"1"[..], "another library's value of 1 byte"),
+            (b"session-key", "another library's value of 11 bytes"),
+            (b"{}", "a value of 2 bytes"),
+            (&[b'x'; 1_000], "a value of at least 256 bytes"),
+        ] {
+            let holder = Holder::from_value(value);
+            assert_eq!(holder.to_string(), expected);
+            assert_eq!(format!("{holder:?}"), format!("Foreign({expected})"));
+        }
     }
 
     #[test]
@@ -306,7 +347,7 @@ mod tests {
             Holder::from_value(odd.as_bytes()),
             Holder::ForeignType(odd.into()),
         ] {
-            let shown = format!("{holder} {holder:?}");
+            let shown = format!("{holder} {holder:?} {}", holder.with_value());
             assert!(shown.chars().all(Shown::is_plain), "{shown:?}");
         }
     }

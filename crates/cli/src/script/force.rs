@@ -12,7 +12,7 @@ use crate::{
     events::Events,
     exit,
     failure::{Failure, cannot_watch, indeterminate, not_a_lock, of_config},
-    holder::{described, is_cooling_down, members},
+    holder::{described_with_value, is_cooling_down, members},
     messages::{flush, print_message},
     waiting::{self, WaitReporting},
 };
@@ -109,7 +109,7 @@ fn confirm(lock: &Lock, key: &str, verb: &str, force: ForceArgs) -> Result<(), F
         })
     };
     let shown = inspect()?;
-    let holder = described(&shown).unwrap_or_else(|| "nobody".to_owned());
+    let holder = described_with_value(&shown).unwrap_or_else(|| "nobody".to_owned());
     if shown.held.as_ref().is_some_and(|held| held.holder.is_foreign()) {
         print_message(&format!("tenure did not write {key}: if it is data, this destroys it"));
     }

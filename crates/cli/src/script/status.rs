@@ -3,7 +3,7 @@
 use std::{panic::resume_unwind, thread};
 
 use tenure::{
-    Inspection, JobState, LockOptions, Renewal, Shares, Source, Waiter,
+    Holder, Inspection, JobState, LockOptions, Renewal, Shares, Source, Waiter,
     blocking::{Client, Lock},
     error::InspectError,
     inspect::NodeReport,
@@ -18,7 +18,7 @@ use crate::{
     duration::seconds,
     exit,
     failure::{Failure, chain, indeterminate, of_config},
-    holder::{described, exact, of_retirement, of_share, with_outcome},
+    holder::{described_with_value, exact, of_retirement, of_share, with_outcome},
     json::Object,
     judgement::{
         Activity, Holding, Job, JobSchedule, Judgement, SECOND_LOOK, was_granted_between,
@@ -197,7 +197,9 @@ fn asked(
 fn words(judgement: &Judgement, inspection: &Inspection) -> String {
     let Judgement { holding, activity, .. } = judgement;
     let mut text = match holding {
-        Holding::Held => format!("held by {}", described(inspection).unwrap_or_default()),
+        Holding::Held => {
+            format!("held by {}", described_with_value(inspection).unwrap_or_default())
+        }
         Holding::Blocked(reason) => format!("not held, but cannot be acquired: {reason}"),
         Holding::Free if activity.is_changing_hands => "in use, between two holders".to_owned(),
         Holding::Free | Holding::Unknown(_) => holding.id().to_owned(),
@@ -294,6 +296,8 @@ fn with_nodes(object: Object, nodes: &[NodeReport]) -> Object {
 }
 
 fn of_lock(object: Object, inspection: &Inspection) -> Object {
-    let holder = inspection.held.as_ref().map(|held| exact(&held.holder));
+    let name =
+        |holder: &Holder| if holder.is_foreign() { holder.with_value() } else { exact(holder) };
+    let holder = inspection.held.as_ref().map(|held| name(&held.holder));
     with_inspection(object, inspection, holder.as_deref())
 }

@@ -24,6 +24,27 @@ fn a_key_that_holds_data_exits_65_before_any_wait() {
 }
 
 #[test]
+fn only_status_shows_a_foreign_value() {
+    for (value, code) in [("S3CRET-session", 75), ("{\"id\":\"S3CRET\"}", 65)] {
+        let key = key();
+        shared().cmd(&["SET", &key, value]);
+        for call in [
+            to("run").args(["-v", "-w", "0.1", "--report", "1", &key, "true"]),
+            to("once").args(["--every", "1d", "--report", "1", &key, "true"]),
+            to("acquire").args(["-n", "--ttl", "9", &key]),
+            to("wait").args(["-w", "0", &key]),
+        ] {
+            let ran = call.run().code(code).mentions(&[&format!("of {} bytes", value.len())]);
+            assert!(!ran.stdout.contains("S3CRET") && !ran.stderr.contains("S3CRET"), "{ran:?}");
+        }
+        for options in [&[][..], &["--json"]] {
+            let ran = to("status").args(options).args([&key]).run();
+            assert!(ran.stdout.contains("S3CRET"), "{ran:?}");
+        }
+    }
+}
+
+#[test]
 fn a_lock_without_a_ttl_is_reported_at_once_and_exits_75() {
     let key = key();
     shared().cmd(&["SET", &key, "theirs"]);

@@ -12,9 +12,9 @@ const DATA: [(&str, &[&str]); 6] = [
     ("a value of type hash", &["HSET", "KEY", "a", "1"]),
     ("a value of type list", &["RPUSH", "KEY", "a"]),
     ("a value of type zset", &["ZADD", "KEY", "1", "a"]),
-    ("the value \"{\\\"user\\\":1}", &["SET", "KEY", "{\"user\":1}", "EX", "600"]),
-    ("<xml/>", &["SET", "KEY", "<xml/>"]),
-    ("the value \"\"", &["SET", "KEY", ""]),
+    ("a value of 10 bytes", &["SET", "KEY", "{\"user\":1}", "EX", "600"]),
+    ("a value of 6 bytes", &["SET", "KEY", "<xml/>"]),
+    ("a value of 0 bytes", &["SET", "KEY", ""]),
 ];
 
 #[test]

@@ -1,6 +1,6 @@
 //! No message and no `Debug` output contains passwords or tokens.
 
-use std::error::Error;
+use std::{error::Error, time::Duration};
 
 use tenure::{
     Client, LockOptions, blocking,
@@ -39,6 +39,20 @@ fn debug_shows_no_token() {
     assert!(fields.starts_with("LockGuard { key: LockKey("), "{fields}");
     assert!(fields.contains("fencing_token") && fields.contains("valid_for"), "{fields}");
     guard.release().unwrap();
+}
+
+#[test]
+fn errors_show_only_the_length_of_a_foreign_value() {
+    let client = blocking::Client::connect(&any().url()).unwrap();
+    let key = unique_key("foreign");
+    let lock = client.lock(&key);
+    let guard = lock.acquire().unwrap();
+    any().cmd(&["SET", &key, "S3CRET-session"]);
+    let lost = guard.release().unwrap_err();
+    let busy = lock.acquire_within(Duration::ZERO).unwrap_err();
+    for text in [format!("{lost} {lost:?}"), format!("{busy} {busy:?}")] {
+        assert!(text.contains("value of 14 bytes") && !text.contains("S3CRET"), "{text}");
+    }
 }
 
 /// Connecting sends nothing, so these servers need not exist.

@@ -41,7 +41,7 @@ fn foreign_values_of_any_bytes_are_reported_unchanged() {
         let lock = client.lock(&key);
         let holder = lock.inspect().unwrap().held.unwrap().holder;
         assert_eq!(holder, Holder::Foreign(value.into()));
-        assert!(!holder.to_string().contains(char::is_control), "{holder}");
+        assert!(!holder.with_value().contains(char::is_control), "{holder}");
         assert!(lock.try_acquire().unwrap().is_none());
         assert_eq!(any().cmd(&["GET", &key]).bytes(), Some(value));
     }
