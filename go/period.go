@@ -8,6 +8,7 @@ import (
 
 	"example.com/tenure/internal/calendar"
 	"example.com/tenure/internal/job"
+	"example.com/tenure/internal/stray"
 	"example.com/tenure/internal/wire"
 )
 
@@ -30,7 +31,8 @@ type Period struct {
 	// hour lasts from minute 30 to minute 30.
 	Every time.Duration
 
-	// Name names a single period, such as a release, in at most 64 bytes.
+	// Name names a single period, such as a release, in at most 64 bytes. It must not have white space, a byte order
+	// mark or quotes around it.
 	Name string
 	// Keep is how long the run for a Name is remembered: 24 hours by default, and from 1 s to 366 days.
 	Keep time.Duration
@@ -94,6 +96,11 @@ func (p Period) byCron() (job.Periods, error) {
 func (p Period) byName() (job.Periods, error) {
 	if len(p.Name) > wire.MaxLabelBytes {
 		return job.Periods{}, fmt.Errorf("the period's Name has %d bytes; the maximum is %d", len(p.Name), wire.MaxLabelBytes)
+	}
+	if stray.HasCharacters(p.Name) {
+		return job.Periods{}, fmt.Errorf("the period's Name is %q; a host that reads it without the white space, byte "+
+			"order mark or quotes around it would run the job again; remove them on all hosts, but if this period has "+
+			"run, first record an empty run under the clean name", p.Name)
 	}
 	keep := cmp.Or(p.Keep, defaultKeep)
 	return job.Periods{Name: p.Name, Keep: keep}, checkPeriodSpan("Keep", keep)

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"example.com/tenure"
+	"example.com/tenure/internal/stray"
 	"github.com/go-co-op/gocron/v2"
 )
 
@@ -20,7 +21,8 @@ type Locker struct {
 
 var _ gocron.Locker = (*Locker)(nil)
 
-// NewLocker locks each job at the prefix followed by the job's name.
+// NewLocker locks each job at the prefix followed by the job's name. If the prefix has white space, a byte order mark or
+// quotes around it, each run fails with [tenure.ErrInvalid].
 //
 // gocron tells a locker neither a job's period nor its scheduled time, so only MinHold keeps a scheduler
 // that is late from running a short job again. Set it to more than the time between the first and the last
@@ -36,7 +38,15 @@ func NewLocker(client *tenure.Client, prefix string, options tenure.Options) *Lo
 // Lock makes one attempt. After an error, gocron skips the run. The client's logger reports that,
 // unless another scheduler has the lock.
 func (l *Locker) Lock(ctx context.Context, job string) (gocron.Lock, error) {
-	guard, err := try(ctx, l.client.Lock(l.prefix+job, l.options))
+	lock := l.client.Lock(l.prefix+job, l.options)
+	if stray.HasCharacters(l.prefix) {
+		err := fmt.Errorf("tenure: %w: the prefix %q has white space, a byte order mark or quotes around it, so a host "+
+			"that reads it without them would take other locks; remove them on all hosts while those are idle",
+			tenure.ErrInvalid, l.prefix)
+		logSkip(ctx, lock, err)
+		return nil, err
+	}
+	guard, err := try(ctx, lock)
 	if err != nil {
 		return nil, err
 	}
@@ -49,9 +59,13 @@ func try(ctx context.Context, lock *tenure.Lock) (*tenure.Guard, error) {
 	guard, err := lock.TryAcquire(ctx)
 	// Do not log a busy lock, or a cancellation: gocron cancels the context when it shuts down.
 	if err != nil && !errors.Is(err, tenure.ErrBusy) && !errors.Is(err, context.Canceled) {
-		lock.Logger().ErrorContext(ctx, "tenure: gocron skips a run", "error", err)
+		logSkip(ctx, lock, err)
 	}
 	return guard, err
+}
+
+func logSkip(ctx context.Context, lock *tenure.Lock, err error) {
+	lock.Logger().ErrorContext(ctx, "tenure: gocron skips a run", "error", err)
 }
 
 type heldLock struct{ guard *tenure.Guard }

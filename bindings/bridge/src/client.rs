@@ -46,8 +46,14 @@ struct State {
 }
 
 impl Client {
-    /// Checks the addresses. Starts no thread, and sends nothing.
+    /// Checks a prefix, or one of the parts from which the host puts it together.
+    pub fn check_prefix(prefix: &[u8]) -> Result<(), Failure> {
+        tenure::Client::check_prefix(prefix).map_err(|error| Failure::invalid("prefix", error))
+    }
+
+    /// Checks the addresses and the prefix. Starts no thread, and sends nothing.
     pub fn new(mut settings: Settings) -> Result<Arc<Self>, Failure> {
+        Self::check_prefix(&settings.prefix)?;
         if settings.provider.is_some() {
             // Set a placeholder source of credentials, so that `check` can verify that some server
             // needs credentials. Each engine replaces it with the real source.

@@ -37,6 +37,11 @@ pub fn connect(host: &Host, servers: ServerSettings, settings: ClientSettings) -
     outcome(start(host, servers, settings))
 }
 
+#[napi]
+pub fn check_prefix(prefix: Bytes) -> Outcome<()> {
+    outcome(bridge::Client::check_prefix(&bytes(prefix)))
+}
+
 fn start(host: &Host, servers: ServerSettings, given: ClientSettings) -> Result<Client, Failure> {
     let log = Log::new(given.event_level);
     let builder = servers::builder(servers)?.subscriber(log.subscriber());

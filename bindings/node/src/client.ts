@@ -25,7 +25,10 @@ import * as thread from "./thread.js";
 
 /** The settings of a client, and the defaults of its locks. */
 export interface ClientOptions extends LockOptions, ServerOptions {
-  /** Put before the key of every lock, but not before those of `guard.data`. */
+  /**
+   * Put before the key of every lock, but not before those of `guard.data`. It must not have white
+   * space, a byte order mark or quotes around it.
+   */
   prefix?: string | Uint8Array | undefined;
   /**
    * Supplies the login. It is called for each new connection, after a server has refused the login,

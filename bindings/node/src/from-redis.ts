@@ -1,7 +1,8 @@
 // Reads the settings of an ioredis or node-redis client, without loading either package.
 
+import { addon } from "./addon.js";
 import { key, text } from "./arguments.js";
-import { invalid, typeOf } from "./errors.js";
+import { invalid, typeOf, valueOf } from "./errors.js";
 import { FOR_MOCKS, type Fields, fields, isSet } from "./from-redis/fields.js";
 import { ofIoredis, ofIoredisCluster } from "./from-redis/ioredis.js";
 import { ofNodeRedis, optionsOfDuplicate, optionsOfPool } from "./from-redis/node-redis.js";
@@ -65,7 +66,12 @@ export function settingsOfRedis(redis: unknown, own: Fields): Copied {
     dataScope.refusal ??= IGNORED_KEY_PREFIX;
   }
   if (own.prefix !== undefined) {
-    options.prefix = Buffer.concat([keyPrefix, Buffer.from(key("prefix", own.prefix))]);
+    const parts = [keyPrefix, Buffer.from(key("prefix", own.prefix))];
+    // Check each part, since the client sees only the ends of the whole prefix.
+    for (const part of parts) {
+      valueOf(addon().checkPrefix(part));
+    }
+    options.prefix = Buffer.concat(parts);
   }
   return { address, options, dataScope, databaseWarnings };
 }

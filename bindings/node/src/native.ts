@@ -20,6 +20,7 @@ export type Options = Record<string, number | boolean | string>;
 export interface Addon {
   Host: new () => Host;
   connect(host: Host, servers: ServerSettings, settings: ClientSettings): Outcome<Client>;
+  checkPrefix(prefix: Key): Outcome<null>;
   FENCE_TABLE: string;
   /** Metrics are counted for the whole process, while any thread has enabled them. */
   setMetricsEnabled(isEnabled: boolean): void;

@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { createClient } from "redis";
-import { Client } from "tenure";
+import { Client, Job } from "tenure";
 
 import { run } from "./support/programs.mjs";
 import { startProxy } from "./support/proxy.mjs";
@@ -190,6 +190,16 @@ test("a bad client is refused when it is created, and its address is not repeate
   await invalid("ttl", () => new Client(url, { ttl: -1 }));
   const credentials = () => ({ password: "a" });
   await invalid("credentials", () => new Client(url, { credentials, password: "b" }));
+});
+
+test("stray characters in a prefix or the name of a period are refused", async (t) => {
+  const client = await connectSilently(t);
+  for (const name of ["a:\r", "a: ", "\ufeffa:", '"a:"']) {
+    await invalid("prefix", () => new Client(url, { prefix: name }));
+    await invalid("prefix", () => Client.fromRedis({ url, keyPrefix: name }, { prefix: "b:" }));
+    await invalid("prefix", () => Client.fromRedis({ url, keyPrefix: "b:" }, { prefix: name }));
+    await invalid("period", () => new Job(client.lock("k"), { name }));
+  }
 });
 
 test("a command instead of a Redis client points to guard.data", async (t) => {

@@ -48,7 +48,8 @@ class ClientBase(Shared):
         Args:
             address: Such as ``redis://host:6379``, ``rediss://…``, ``redis-cluster://…``,
                 ``redis-sentinel://…``, ``local:`` or ``memory://``. Several make a quorum.
-            prefix: Put before every key.
+            prefix: Put before every key. It must not have white space, a byte order mark or
+                quotes around it.
             username: The user on every server.
             password: The password on every server, without percent-encoding.
             password_file: A file with the password, if the address has none.

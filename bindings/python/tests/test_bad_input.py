@@ -9,6 +9,7 @@ import redis
 import redis.asyncio
 
 import tenure
+import tenure.asyncio
 from tenure import Period
 
 TIMES = ["ttl", "max_hold", "min_hold", "min_validity", "node_limit", "fence_retention", "max_ttl"]
@@ -183,6 +184,15 @@ def test_periods(client):
     ]:
         with refused(kind, name):
             lock.once(call())
+
+
+@pytest.mark.parametrize("form", ["{}\r", "{} ", "\ufeff{}", '"{}"'])
+def test_stray_characters_in_a_prefix_or_a_period(client: tenure.Client, form: str) -> None:
+    for kind in [tenure.Client, tenure.asyncio.Client]:
+        with refused(ValueError, "prefix"):
+            kind("memory://", prefix=form.format("lock:"))
+    with refused(ValueError, "period"):
+        client.lock("k").once(Period.named(form.format("v7")))
 
 
 def test_clients(connect, url):

@@ -1,13 +1,13 @@
 //! Quotes a key so that it can be pasted into a shell.
 
-use tenure_core::Shown;
+use tenure_core::{BYTE_ORDER_MARK, Shown};
 
 /// Returns the shell text that passes this key to a `tenure` command. It belongs after the options.
 ///
 /// Only the shell's own quoting is used, so tenure needs no escape syntax for keys.
 pub(crate) fn of(key: &[u8]) -> String {
-    // No argument can contain NUL.
-    if key.contains(&0) {
+    // No argument can contain NUL, and KEY refuses the remains of a file.
+    if key.contains(&0) || has_remains_of_file(key) {
         return format!("--key-hex {}", hex::encode(key));
     }
     let word = match std::str::from_utf8(key) {
@@ -20,6 +20,12 @@ pub(crate) fn of(key: &[u8]) -> String {
         _ => with_escapes(key),
     };
     if key.starts_with(b"-") { format!("-- {word}") } else { word }
+}
+
+/// Whether the key seems to come from a file that was saved on Windows. Spaces and quotes do not
+/// count, since a key may be made from data.
+pub(crate) fn has_remains_of_file(key: &[u8]) -> bool {
+    key.ends_with(b"\r") || key.starts_with(BYTE_ORDER_MARK.as_bytes())
 }
 
 fn needs_no_quotes(letter: char) -> bool {

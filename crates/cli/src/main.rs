@@ -42,12 +42,8 @@ fn main() -> ExitCode {
     let parsed = args::parse(line);
     let is_help = matches!(parsed, Ok(CommandLine::Text(_) | CommandLine::Empty(_)));
     let unreadable = if is_help { Vec::new() } else { args::unreadable_files() };
-    for file in &unreadable {
-        messages::print_message(&format!(
-            "this user cannot read the configuration {file}, so its servers and prefix are ignored, \
-             and this call may not exclude other users; make it readable, with the password in a \
-             password-file, or set TENURE_CONFIG=\"\" to use no file"
-        ));
+    if parsed.is_ok() {
+        unreadable.iter().for_each(|file| warn_of_unreadable(file));
     }
     let outcome = parsed.and_then(|parsed| match parsed {
         CommandLine::Run(wanted) => run::run(&wanted),
@@ -78,6 +74,13 @@ fn main() -> ExitCode {
     code
 }
 
+fn warn_of_unreadable(file: &str) {
+    messages::print_message(&format!(
+        "this user cannot read the configuration {file}, so its settings are ignored; make it \
+         readable, with the password in a password-file, or set TENURE_CONFIG=\"\" to use no file"
+    ));
+}
+
 /// Adds the unreadable configuration files to an error message, if a missing setting could have
 /// caused the error, as with a refused login.
 fn blame_files(failure: Failure, unreadable: &[String]) -> Failure {
@@ -85,5 +88,8 @@ fn blame_files(failure: Failure, unreadable: &[String]) -> Failure {
         return failure;
     }
     let files = unreadable.join(" and ");
+    if failure.message.as_ref().is_some_and(|message| message.contains(&files)) {
+        return failure;
+    }
     failure.hint(&format!("a setting may be missing, since this user cannot read {files}"))
 }

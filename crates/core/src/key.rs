@@ -197,6 +197,16 @@ pub enum KeyError {
     /// The key is [`MARKER_KEY`], which servers use to show that they have not lost any locks.
     #[error("the lock key is \"tenure:marker\", which is reserved for tenure")]
     Marker,
+    /// The key's prefix has white space, a byte order mark or quotes around it.
+    #[error(
+        "the prefix {prefix} has white space, a byte order mark or quotes around it, so a host \
+         that reads it without them would take other locks; remove them on all hosts while those \
+         are idle"
+    )]
+    Prefix {
+        /// The prefix, as [`Shown::quoted`] shows it.
+        prefix: String,
+    },
 }
 
 fn reserved_part(key: &[u8]) -> Option<&'static &'static str> {

@@ -48,6 +48,7 @@ mod serial;
 mod share;
 mod shown;
 mod slot;
+mod stray;
 mod table;
 mod timestamp;
 mod token;
@@ -87,6 +88,7 @@ pub use reply::{
 pub use row::{Glance, GlanceError, NodeTime, Row, Sighting, Stored, StoredValue};
 pub use share::Share;
 pub use shown::Shown;
+pub use stray::{BYTE_ORDER_MARK, check_prefix, has_stray_characters};
 pub use table::Table;
 pub use timestamp::Timestamp;
 pub use token::{Token, TokenError};

@@ -16,6 +16,7 @@ mod inherited_servers;
 mod list;
 #[cfg(test)]
 mod manual;
+mod names;
 mod once;
 mod options;
 mod ping;
@@ -139,6 +140,9 @@ fn parse_with(defaults: &Defaults, line: &[OsString]) -> Result<CommandLine, Fai
             });
         }
     };
+    if let Some((verb, matches)) = matches.subcommand() {
+        names::check(verb, matches)?;
+    }
     match matches.subcommand() {
         Some(("run", matches)) => RunArgs::read(matches, line).map(Box::new).map(CommandLine::Run),
         Some(("once", matches)) => once::read(matches, line).map(Box::new).map(CommandLine::Run),

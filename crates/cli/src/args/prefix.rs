@@ -1,11 +1,11 @@
 //! `--prefix`: text that is put before every key.
 
-use std::{env, ffi::OsStr};
+use std::ffi::OsStr;
 
-use clap::{Arg, ArgMatches, parser::ValueSource};
+use clap::{Arg, ArgMatches};
 
 use super::{heading, options};
-use crate::{failure::quoted, messages::print_message};
+use crate::failure::quoted;
 
 /// The prefix of the keys. It is `None` if no option, variable or file sets one, and empty if it is
 /// turned off.
@@ -19,9 +19,6 @@ impl Prefix {
     pub(super) fn read(matches: &ArgMatches) -> Self {
         let is_turned_off = options::ignored_defaults(matches).any(|option| option == "prefix");
         let given = matches.get_one::<String>("prefix").cloned();
-        if matches.value_source("prefix") == Some(ValueSource::DefaultValue) {
-            warn_of_remains();
-        }
         Self(given.or_else(|| is_turned_off.then(String::new)))
     }
 
@@ -42,29 +39,12 @@ impl Prefix {
     }
 }
 
-/// Warns if `TENURE_PREFIX` seems to contain leftovers of an env file's syntax, such as quotes or a
-/// comment: shells, systemd and Docker parse such a file differently. The prefix is still used
-/// unchanged, so that this version of tenure locks the same key as earlier ones.
-fn warn_of_remains() {
-    let prefix = env::var(Prefix::VARIABLE).unwrap_or_default();
-    let is_remains = |letter: char| letter.is_whitespace() || ['"', '\''].contains(&letter);
-    let has_syntax = prefix.contains(" #") || prefix.contains("${");
-    if prefix.starts_with(is_remains) || prefix.ends_with(is_remains) || has_syntax {
-        print_message(&format!(
-            "{} is {}, and all of that is part of each key; if another host reads the \
-             value differently, both can hold the lock. Write it without quotes, comments or \
-             variables, in a file with Unix line endings",
-            Prefix::VARIABLE,
-            quoted(prefix.as_bytes())
-        ));
-    }
-}
-
 /// `--prefix`.
 pub(super) fn option() -> Arg {
     let prefix = Arg::new("prefix").long("prefix").help_heading(heading::LOCK).value_name("TEXT");
     prefix.help("Put this before KEY (default: TENURE_PREFIX)").long_help(
         "Put this before KEY, without a separator, such as tenant:7: (default: TENURE_PREFIX). It \
-         replaces the prefix of an outer run, and is not added to it",
+         replaces the prefix of an outer run, and is not added to it. White space, a byte order \
+         mark or quotes around it are refused",
     )
 }

@@ -54,7 +54,7 @@ pub(crate) fn dashboard(wanted: &DashboardArgs) -> Result<u8, Failure> {
     let access = Access::new(wanted)?;
     let client = connect(&wanted.server)?;
     let trial = client.lock(doctor::KEY).with_options(LockOptions::new().ttl(wanted.ttl));
-    let client = client.with_prefix(wanted.selection.prefix.as_str());
+    let client = client.with_unchecked_prefix(wanted.selection.prefix.as_str());
     let options = wanted.selection.list_options();
     let mut events = Events::watch().map_err(cannot_watch)?;
     // Validate the pattern by polling a listing once: a listing checks its pattern before it sends

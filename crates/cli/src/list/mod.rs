@@ -28,7 +28,7 @@ use crate::{
 /// written.
 pub(crate) fn list(wanted: &ListArgs) -> Result<u8, Failure> {
     require_stores(&wanted.server)?;
-    let client = connect(&wanted.server)?.with_prefix(wanted.selection.prefix.as_str());
+    let client = connect(&wanted.server)?.with_unchecked_prefix(wanted.selection.prefix.as_str());
     match print(&Client::from(client), wanted) {
         Ok(Ok(0)) if !wanted.json && io::stdout().is_terminal() => {
             print_message("no locks were found");

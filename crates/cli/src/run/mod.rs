@@ -229,7 +229,8 @@ fn release(
 
 /// Creates the client, and a lock for each key. Sends nothing.
 fn connect(wanted: &RunArgs) -> Result<(Client, Vec<Lock>), Failure> {
-    let client = client::connect_silently(&wanted.server)?.with_prefix(wanted.prefix.as_str());
+    let client =
+        client::connect_silently(&wanted.server)?.with_unchecked_prefix(wanted.prefix.as_str());
     let mut options = lease_options(wanted, wanted.timing());
     if let Some(longest) = wanted.max_hold {
         options = options.max_hold(longest);

@@ -38,7 +38,7 @@ use crate::{
 
 /// Creates a client with the prefix. Sends nothing.
 fn prefixed_client(args: &LockArgs) -> Result<Client, Failure> {
-    Ok(connect(&args.server)?.with_prefix(args.prefix.as_str()))
+    Ok(connect(&args.server)?.with_unchecked_prefix(args.prefix.as_str()))
 }
 
 /// Creates the client, and the lock or a share of it.

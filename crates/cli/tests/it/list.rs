@@ -35,7 +35,9 @@ fn several_servers_list_a_lock_and_a_job() {
 
 #[test]
 fn every_printed_name_can_be_given_to_status() {
-    let names: [&[u8]; 10] = [
+    let names: [&[u8]; 12] = [
+        b"sync\r",
+        "\u{feff}sync".as_bytes(),
         b"--json",
         b"--",
         b"{a,b} *[c]",

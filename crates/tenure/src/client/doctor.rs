@@ -4,6 +4,7 @@ use super::Client;
 use crate::{
     doctor::{KEY, Report},
     error::InspectError,
+    lock::Prefix,
 };
 
 impl Client {
@@ -34,6 +35,6 @@ impl Client {
     /// # }).unwrap();
     /// ```
     pub async fn doctor(&self) -> Result<Report, InspectError> {
-        self.lock_with_prefix(&[], KEY).doctor().await
+        self.lock_with_prefix(&Prefix::default(), KEY).doctor().await
     }
 }

@@ -9,14 +9,14 @@ mod redis_1;
 
 use std::{fmt, panic::AssertUnwindSafe, sync::Arc, time::Duration};
 
-use tenure_core::{HolderLabel, MarkerMode, Shown, Ttl};
+use tenure_core::{HolderLabel, KeyError, MarkerMode, Shown, Ttl, check_prefix};
 
 pub use self::builder::ClientBuilder;
 use crate::{
     engine::{Command, Engine, MarkerUse},
     error::{ConfigError, InspectError},
     list::{ListOptions, Listing},
-    lock::{Lock, LockOptions},
+    lock::{Lock, LockOptions, Prefix},
     report::NodeReport,
 };
 
@@ -55,7 +55,7 @@ pub struct Client {
     engine: Engine,
     label: HolderLabel,
     options: LockOptions,
-    prefix: Arc<[u8]>,
+    prefix: Arc<Prefix>,
     warnings: Arc<[String]>,
     /// The name of the first address that is not a server, but a table in memory or an embedded
     /// store.
@@ -215,7 +215,7 @@ impl Client {
         self.lock_with_prefix(&self.prefix, key.as_ref())
     }
 
-    fn lock_with_prefix(&self, prefix: &[u8], key: &[u8]) -> Lock {
+    fn lock_with_prefix(&self, prefix: &Prefix, key: &[u8]) -> Lock {
         Lock::new(self.engine.clone(), self.label.clone(), self.options.clone(), prefix, key)
     }
 
@@ -254,6 +254,10 @@ impl Client {
     /// The rules for keys apply to the whole key, which guards and errors show. On a cluster, a
     /// hash tag in the prefix puts all its locks in one slot.
     ///
+    /// A prefix must not have white space, a byte order mark or quotes around it. These usually come
+    /// from a file that another host reads differently, so each operation on a lock then fails with
+    /// [`KeyError::Prefix`].
+    ///
     /// ```
     /// let client = tenure::Client::connect("memory://")?;
     /// let tenant = client.with_prefix("tenant:7:");
@@ -263,8 +267,24 @@ impl Client {
     #[doc(alias("namespace", "NameMapper"))]
     #[must_use = "this client keeps its own prefix; use the returned one"]
     pub fn with_prefix(&self, prefix: impl AsRef<[u8]>) -> Self {
-        let prefix = [&*self.prefix, prefix.as_ref()].concat();
+        let part = prefix.as_ref();
+        let prefix = self.prefix.followed_by(part, check_prefix(part).err());
         Self { prefix: prefix.into(), ..self.clone() }
+    }
+
+    /// Returns the error that locks with this prefix would give. It is public for the bindings,
+    /// which check the prefix when a client is created.
+    #[doc(hidden)]
+    pub fn check_prefix(prefix: &[u8]) -> Result<(), KeyError> {
+        check_prefix(prefix)
+    }
+
+    /// Like [`Client::with_prefix`], but accepts any prefix. It is public for the command, which
+    /// has its own check, with exceptions for locks that are already held.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_unchecked_prefix(&self, prefix: &str) -> Self {
+        Self { prefix: self.prefix.followed_by(prefix.as_bytes(), None).into(), ..self.clone() }
     }
 
     /// Lists the locks that are held, have waiters, or belong to a job.
@@ -293,7 +313,8 @@ impl Client {
     /// ```
     #[doc(alias("scan", "keys"))]
     pub fn list(&self, options: ListOptions) -> Listing {
-        Listing::new(self.engine.clone(), &self.prefix, self.options.max_ttl_or_default(), options)
+        let max_ttl = self.options.max_ttl_or_default();
+        Listing::new(self.engine.clone(), self.prefix.as_bytes(), max_ttl, options)
     }
 
     /// Checks whether each server would vote now, in the order of the addresses.
@@ -413,8 +434,8 @@ impl fmt::Debug for Client {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut shown = f.debug_struct("Client");
         self.engine.describe(&mut shown);
-        if !self.prefix.is_empty() {
-            shown.field("prefix", &format_args!("{}", Shown::quoted(&*self.prefix)));
+        if !self.prefix.as_bytes().is_empty() {
+            shown.field("prefix", &format_args!("{}", Shown::quoted(self.prefix.as_bytes())));
         }
         shown.field("label", &self.label).finish()
     }

@@ -160,6 +160,7 @@ pub(super) fn bad_input_for_shares_sets_leaders_and_prefixes_is_refused(at: &Pla
         (refused_setting(held_longer.try_acquire()), "min_hold"),
         (refused_setting(reader.steal()), "the operation"),
         (refused_setting(reader.once(&Period::named("once"))), "the operation"),
+        (refused_setting(lock().once(&Period::named("v7\r"))), "period"),
         (refused_setting(LockSet::of(lock(), reader).try_acquire()), "the lock key"),
     ];
     for (refused, expected) in of_shares {
@@ -180,6 +181,9 @@ pub(super) fn bad_input_for_shares_sets_leaders_and_prefixes_is_refused(at: &Pla
         client.lock(format!("{{{}}}:tenure.shares", at.key)),
         client.with_prefix(&format!("{{{}}}:tenure", at.key)).lock(":shares"),
         client.with_prefix(&"x".repeat(65_536)).lock("x"),
+        client.with_prefix("lock:\r").lock(&at.key),
+        client.with_prefix("\"app:\"").with_prefix("lock:").lock(&at.key),
+        client.with_prefix("app:").with_prefix("\u{feff}lock:").lock(&at.key),
     ] {
         let errors = refusals(&lock);
         assert!(errors.iter().all(|error| matches!(error, ConfigError::Key(_))), "{errors:?}");

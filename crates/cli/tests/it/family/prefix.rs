@@ -29,22 +29,6 @@ fn every_command_puts_the_prefix_before_its_key() {
     }
 }
 
-/// Earlier releases lock the key with all of that text, so this one must too.
-#[test]
-fn the_remains_of_an_env_file_in_a_prefix_are_reported() {
-    let [servers, ..] = everywhere();
-    for remains in ["\"lock:\"", "'lock:'", "lock:\r", "lock: # of the shop", "${SHOP}:"] {
-        let key = key();
-        let run = |option| {
-            at(servers, &format!("run -n {option} {key} true")).env("TENURE_PREFIX", remains).run()
-        };
-        run("").code(0).mentions(&["TENURE_PREFIX", "without quotes"]);
-        run("--prefix other:").code(0).silent();
-    }
-    let prefix = format!("my shop's {}:", key());
-    at(servers, "run -n k true").env("TENURE_PREFIX", &prefix).run().code(0).silent();
-}
-
 #[test]
 fn an_inner_command_has_the_prefix_of_the_outer_one_and_adds_it_once() {
     let [servers, ..] = everywhere();

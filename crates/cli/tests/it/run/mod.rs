@@ -4,6 +4,7 @@ mod codes;
 mod command;
 mod flock;
 mod nested;
+mod redirection;
 mod shell_code;
 mod shortage;
 mod skipped;

@@ -1,13 +1,9 @@
 //! Defaults from variables and configuration files, and completion scripts.
 
-use std::{
-    fs::{self, Permissions},
-    os::unix::fs::PermissionsExt as _,
-    process::Command,
-};
+use std::{fs, process::Command};
 
 use tenure_testkit::cli::{key, shared};
-use tenure_testkit::{Ran, TempDir, Tenure};
+use tenure_testkit::{TempDir, Tenure};
 
 use crate::TENURE;
 
@@ -159,29 +155,4 @@ fn the_command_line_turns_off_any_default() {
     run().args(["-n", &key, "true"]).run().code(75).mentions(&["cooling down"]);
     let misspelt = run().args(["--no-default", "minhold", &key, "true"]).run();
     misspelt.code(64).mentions(&["--no-default", "is `min-hold` meant?"]);
-}
-
-#[test]
-#[ignore = "needs Linux, and root or user namespaces"]
-fn an_unreadable_file_is_named_in_a_warning_and_in_the_errors_that_follow() {
-    let directory = TempDir::new();
-    let file = directory.path().join("tenure.toml");
-    fs::write(&file, "prefix = 'lock:'").unwrap();
-    fs::set_permissions(&file, Permissions::from_mode(0o000)).unwrap();
-    let call = |arguments: &[&str]| {
-        // In a user namespace without a mapping, even root has no access.
-        let mut command = Command::new("unshare");
-        command.args(["--user", TENURE]).args(arguments);
-        command.env_remove("TENURE_CONFIG").env_remove("TENURE_SERVERS");
-        Ran::of(command.env("XDG_CONFIG_HOME", directory.path()))
-    };
-
-    let warning = ["tenure.toml", "may not exclude other users", "make it readable"];
-    call(&["run", "--quiet", "--server", &shared().url(), &key(), "true"])
-        .code(0)
-        .mentions(&warning);
-    let failed = call(&["run", &key(), "true"]).code(64);
-    let error = failed.stderr.lines().last().unwrap();
-    assert!(error.contains("may be missing") && error.contains("tenure.toml"), "{error}");
-    call(&["--help"]).code(0).silent();
 }

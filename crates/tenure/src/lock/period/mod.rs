@@ -5,7 +5,10 @@ mod cron;
 
 use std::time::{Duration, SystemTime};
 
-use tenure_core::{HolderLabel, JobRecord, JobState, RecordName, RecordedCalendar, Ttl, wire};
+use tenure_core::{
+    HolderLabel, JobRecord, JobState, RecordName, RecordedCalendar, Shown, Ttl,
+    has_stray_characters, wire,
+};
 
 #[cfg(doc)]
 use super::Lock;
@@ -80,7 +83,8 @@ impl Period {
         Self::new(Which::Every(length))
     }
 
-    /// A period with this name, of 1 to 64 bytes, such as a date or a release number.
+    /// A period with this name, of 1 to 64 bytes, such as a date or a release number. The name
+    /// must not have white space, a byte order mark or quotes around it.
     ///
     /// It is remembered for 24 hours unless [`Period::keep`] says otherwise.
     #[must_use]
@@ -160,6 +164,9 @@ impl Period {
             Which::Every(length) => Ok(RecordName::every(*length)),
             Which::Named { keep, .. } if is_bad(keep) => {
                 bad("keep", format!("{keep:?}"), "a period is remembered for 1 s to 366 days")
+            }
+            Which::Named { name, .. } if has_stray_characters(name.as_bytes()) => {
+                bad("period", Shown::quoted(name).to_string(), STRAY_CHARACTERS)
             }
             Which::Named { name, .. } => match HolderLabel::new(name) {
                 Ok(label) if !name.is_empty() => Ok(RecordName::period(&label)),
@@ -372,6 +379,11 @@ const MIN_PERIOD: Duration = Duration::from_secs(1);
 const MAX_PERIOD: Duration = Duration::from_secs(366 * 86_400);
 
 const DEFAULT_KEEP: Duration = Duration::from_secs(86_400);
+
+/// Why a name with stray characters is refused, and how to get rid of them without a second run.
+const STRAY_CHARACTERS: &str = "a host that reads the name without the white space, byte order \
+    mark or quotes around it would run the job again; remove them on all hosts, but if this period \
+    has run, first record an empty run under the clean name";
 
 #[cfg(test)]
 mod tests {

@@ -1,0 +1,113 @@
+//! Refuses a key or a prefix with which a call would silently take another lock than other hosts.
+
+use std::{env, ffi::OsString};
+
+use clap::{ArgMatches, parser::ValueSource};
+use tenure_core::check_prefix;
+
+use super::{Prefix, defaults::unreadable_files, options};
+use crate::{
+    exit,
+    failure::{Failure, quoted},
+    key_argument,
+};
+
+/// Checks the keys and the prefix of a call of the subcommand `verb`.
+///
+/// # Errors
+///
+/// A [`Failure`] that names the value or the file, and how to correct it.
+pub(super) fn check(verb: &str, matches: &ArgMatches) -> Result<(), Failure> {
+    // `release` and `extend` must reach a held lock under any name, and the others have no key.
+    if matches!(verb, "release" | "extend" | "init" | "completions") {
+        return Ok(());
+    }
+    typed_keys(matches).try_for_each(check_key)?;
+    match Prefix::read(matches).variable() {
+        Some(prefix) => check_given_prefix(prefix, matches),
+        // These two exclude nobody, and serve to look into a broken setup.
+        None if matches!(verb, "ping" | "doctor") => Ok(()),
+        None => check_missing_prefix(matches),
+    }
+}
+
+/// The keys on the command line, except for that of `--key-hex`.
+fn typed_keys(matches: &ArgMatches) -> impl Iterator<Item = &OsString> {
+    let values = |id| matches.try_get_many::<OsString>(id).ok().flatten().into_iter().flatten();
+    let is_in_hex = matches!(matches.try_contains_id("key-hex"), Ok(true));
+    let before_command = values("words").next().filter(|_| !is_in_hex);
+    values("key").chain(before_command).chain(values("also"))
+}
+
+fn check_key(key: &OsString) -> Result<(), Failure> {
+    let bytes = key.as_encoded_bytes();
+    if !key_argument::has_remains_of_file(bytes) || is_key_of_outer_run(key) {
+        return Ok(());
+    }
+    let what = format!(
+        "the key {} has the carriage return or byte order mark of a file that was saved on \
+         Windows, so a host that reads it without that would take another lock",
+        quoted(bytes)
+    );
+    Err(Failure::new(exit::USAGE, what)
+        .hint("remove it on all hosts while those are idle, or give the key with --key-hex"))
+}
+
+/// Whether an outer run has passed on this key, which it may have got from `--key-hex`.
+fn is_key_of_outer_run(key: &OsString) -> bool {
+    env::var_os(OUTER_KEY).as_ref() == Some(key)
+}
+
+fn check_given_prefix(prefix: &str, matches: &ArgMatches) -> Result<(), Failure> {
+    let is_from_variable = matches.value_source("prefix") == Some(ValueSource::DefaultValue)
+        && env::var_os(Prefix::VARIABLE).is_some();
+    // The outer run holds its lock under this prefix, so the nested call needs the same.
+    if is_from_variable && is_nested() {
+        return Ok(());
+    }
+    let checked = check_prefix(prefix.as_bytes());
+    checked.map_err(|error| Failure::new(exit::USAGE, error.to_string()))?;
+    // Shells, systemd and Docker disagree on comments and variables in an env file.
+    if is_from_variable && (prefix.contains(" #") || prefix.contains("${")) {
+        let what = format!(
+            "{} is {}, so a host that strips the comment or expands the variable would take other \
+             locks",
+            Prefix::VARIABLE,
+            quoted(prefix.as_bytes())
+        );
+        return Err(Failure::new(exit::USAGE, what)
+            .hint("write the plain prefix on all hosts while those are idle"));
+    }
+    Ok(())
+}
+
+/// Refuses a call without a prefix if a file that this user cannot read may set one.
+fn check_missing_prefix(matches: &ArgMatches) -> Result<(), Failure> {
+    // A call without a server fails later, with a better message.
+    let Ok(server) = options::server(matches) else { return Ok(()) };
+    // No other user has locks in this user's store, and a nested call inherits its prefix.
+    if server.addresses == "local:" || is_nested() {
+        return Ok(());
+    }
+    let files = unreadable_files();
+    if files.is_empty() {
+        return Ok(());
+    }
+    let what = format!(
+        "this user cannot read the configuration {}, which may set a prefix, so this call might \
+         take another lock than other users do",
+        files.join(" and ")
+    );
+    Err(Failure::new(exit::USAGE, what).hint(
+        "make it readable, with the password in a password-file, or set TENURE_PREFIX, to an empty \
+         value for no prefix",
+    ))
+}
+
+/// Whether this call is part of the command of a `tenure run`.
+fn is_nested() -> bool {
+    env::var_os(OUTER_KEY).is_some()
+}
+
+/// The variable in which a run passes its key to its command.
+const OUTER_KEY: &str = "TENURE_KEY";
