@@ -60,7 +60,8 @@ pub(super) fn servers() -> [Arg; 3] {
     let file = file.help("File with the password (default: TENURE_PASSWORD_FILE)").long_help(
         "File whose first line is the password of the servers whose URLs contain none; it is read \
          again for each connection, or once if it is a pipe (default: TENURE_PASSWORD_FILE). Other \
-         users can read a password in a URL in the list of processes",
+         users can read a password in --server in the list of processes, on Linux only while \
+         tenure starts",
     );
     [server, file, local]
 }
@@ -201,8 +202,9 @@ pub(super) fn key_hex() -> Arg {
         .value_parser(hex_bytes)
         .help("Bytes of the key in hex, instead of KEY")
         .long_help(
-            "Bytes of the key in hex, instead of KEY; for a key that contains NUL or is not valid \
-             UTF-8 (key_hex or id in JSON)",
+            "Bytes of the key in hex, instead of KEY; for a key that contains NUL, is not valid \
+             UTF-8 (key_hex or id in JSON), ends with a carriage return or begins with a byte \
+             order mark",
         )
 }
 

@@ -450,7 +450,11 @@ fn manners() -> [Arg; 5] {
             .short('c')
             .value_name("STRING")
             .value_parser(value_parser!(OsString))
-            .help("Run this string in the shell, instead of CMD"),
+            .help("Run this string in the shell, instead of CMD")
+            .long_help(
+                "Run this string in the shell, instead of CMD. The redirection &> is refused if \
+                 the shell lacks it, as dash does: use --shell bash",
+            ),
         Arg::new("shell")
             .long("shell")
             .help_heading(heading::COMMAND)
@@ -553,9 +557,10 @@ and CMD is ended as soon as tenure continues. SIGSTOP stops only tenure, and CMD
 
 Environment: CMD inherits it, with TENURE_KEY, TENURE_TOKEN (the secret lock token, which can
 extend and release the lock), TENURE_FENCE (the fencing token, which grows with each acquisition:
-pass it to the resource that the lock protects), TENURE_TTL_MS, TENURE_SERVERS (the server that
---server or --local names, with its password file), and TENURE_DEADLINES and TENURE_OUTER_FENCES
-for a tenure run inside CMD. Ignored and blocked signals are inherited, too. TENURE_PREFIX has the
+pass it to the resource that the lock protects), TENURE_TTL_MS, TENURE_SERVERS (the server, with
+its password file; on Linux, a password from a configuration file is replaced by a file in
+memory), and TENURE_DEADLINES and TENURE_OUTER_FENCES for a tenure run inside CMD.
+Ignored and blocked signals are inherited, too. TENURE_PREFIX has the
 prefix, which TENURE_KEY does not contain. With --shared or --limit, TENURE_SLOT has the slots:
 one for each permit, counted from 0 and separated by commas. No other holder has the same, and
 fencing tokens grow in each slot. The first --also has TENURE_KEY_2, TENURE_TOKEN_2,
@@ -579,7 +584,8 @@ Loss: if the lock is lost, CMD and all its descendants get SIGTERM at once and S
 the TTL can end, in whatever group or session they are. A tenure run among them releases its
 own lock before that. On systems other than Linux only CMD's group is reached. Processes of
 another user cannot be ended and are named: use sudo tenure run, not tenure run sudo. If
-tenure is killed by SIGKILL, so is CMD, but not what CMD started.
+tenure is killed by SIGKILL on Linux, so are CMD's group and the descendants' other groups that
+are over a second old. Start a daemon that must survive with setsid.
 
 Nesting: a tenure run for the same lock inside CMD waits for the outer one, which waits for CMD,
 and says so: use --reentrant, -n or --wait there. --reentrant knows only the locks of the nearest
