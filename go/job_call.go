@@ -10,6 +10,7 @@ import (
 
 	"example.com/tenure/internal/clock"
 	"example.com/tenure/internal/job"
+	"example.com/tenure/internal/transport"
 	"example.com/tenure/internal/wire"
 )
 
@@ -109,16 +110,25 @@ func (c *jobCall) take(ctx context.Context, waits bool) (*Guard, error) {
 	return c.lock.take(ctx, intentOf(ctx, waits))
 }
 
-// readRecord reads the job's record, with the server's time.
-func (c *jobCall) readRecord(ctx context.Context) error {
+// readNamed reads one of the job's records, with the server's time.
+func (c *jobCall) readNamed(ctx context.Context, name string) (transport.Result, error) {
 	l := c.lock
-	waited := time.Duration(clock.Now() - c.began)
-	result, err := l.client.primary.Do(ctx, wire.ReadRecord{Lock: l.key, Name: c.rules.RecordName()}, maxLimit)
+	result, err := l.client.primary.Do(ctx, wire.ReadRecord{Lock: l.key, Name: name}, maxLimit)
 	if wire.IsMisconfigured(err) {
-		return l.failure(beginningJob, ErrInvalid, err)
+		return result, l.failure(beginningJob, ErrInvalid, err)
 	}
 	if err != nil {
-		return l.failure(beginningJob, ErrUnavailable, fmt.Errorf("its record could not be read: %w", err))
+		return result, l.failure(beginningJob, ErrUnavailable, fmt.Errorf("its record could not be read: %w", err))
+	}
+	return result, nil
+}
+
+// readRecord reads the record of the call's own kind of period.
+func (c *jobCall) readRecord(ctx context.Context) error {
+	waited := time.Duration(clock.Now() - c.began)
+	result, err := c.readNamed(ctx, c.rules.RecordName())
+	if err != nil {
+		return err
 	}
 	c.read = *result.Reading
 	c.mayBeEvicted = result.HasEvicted && c.read.Record == nil
@@ -138,11 +148,30 @@ func (c *jobCall) readDueRun(ctx context.Context) (*job.Due, error) {
 		// The withdrawal may not have arrived, but this call knows that the job did not begin.
 		c.read.Record = c.withdrawal
 	}
-	due, err := c.rules.DueRun(c.read.Record, c.called)
+	due, err := c.rules.DueRun(c.read.Record, c.called, c.read.Now)
 	if err != nil {
 		return nil, c.lock.failure(beginningJob, ErrInvalid, err)
 	}
+	if due != nil && c.rules.CanClash() {
+		if err := c.refuseOtherInterval(ctx); err != nil {
+			return nil, err
+		}
+	}
 	return due, c.ruleOutEviction(due)
+}
+
+// refuseOtherInterval fails if a run in another interval has served the call's tick.
+func (c *jobCall) refuseOtherInterval(ctx context.Context) error {
+	last, err := c.readNamed(ctx, wire.LastRun)
+	if err != nil || !c.rules.Clashes(last.Reading.Record, c.read.Record, c.called, last.Reading.Now) {
+		return err
+	}
+	// A run in the call's own interval may have begun between the two reads.
+	own, err := c.readNamed(ctx, c.rules.RecordName())
+	if err != nil || !c.rules.Clashes(last.Reading.Record, own.Reading.Record, c.called, last.Reading.Now) {
+		return err
+	}
+	return c.lock.failure(beginningJob, ErrInvalid, job.ErrOtherInterval)
 }
 
 // settled returns the outcome of a period in which no run is due, and none is alive.
@@ -205,13 +234,29 @@ func (c *jobCall) warnOfWrongTime(ctx context.Context) {
 		logger.WarnContext(ctx, "tenure: a skipped call is far from every scheduled time; check the time zone",
 			"key", c.lock.key, "scheduled", scheduled)
 	}
-	if c.read.Record == nil {
-		return
-	}
-	if left := c.rules.DueAgainIn(c.read.Record.Period, c.read.Now); left > 0 {
+	if left := c.dueAgainIn(); left > 0 {
 		logger.WarnContext(ctx, "tenure: the job last ran in the future, so the server's clock was set back",
 			"key", c.lock.key, "due_again_in", left)
 	}
+}
+
+// dueAgainIn returns the time until a skipped job is due again if the server's clock was set back, and otherwise zero.
+func (c *jobCall) dueAgainIn() time.Duration {
+	if c.read.Record == nil {
+		return 0
+	}
+	return c.rules.DueAgainIn(c.read.Record.Period, c.read.Now)
+}
+
+// refuseClockSetBack fails if the last run, by which the call has found its period settled, lies in the future.
+func (c *jobCall) refuseClockSetBack() error {
+	left := c.dueAgainIn()
+	if left == 0 {
+		return nil
+	}
+	return c.lock.failure(beginningJob, ErrInvalid, fmt.Errorf(
+		"the job is not due for another %v, since the server's clock was set back by more than a period after its last run; "+
+			"if the clock is right now, run it once with Force, which corrects the record", left.Round(time.Second)))
 }
 
 // The pause between a job's attempts doubles from minJobPause to maxJobPause.

@@ -21,8 +21,10 @@ func isRequestOfJob(c command) bool {
 // A job that runs makes these requests, and then releases its lock.
 const (
 	firstRead = iota + 1
+	firstReadOfLast
 	attemptAtLock
 	readUnderLock
+	readOfLastUnderLock
 	writeOfStart
 	writeOfResult
 )
@@ -101,7 +103,7 @@ func TestACancelledForcedRunRestoresTheEarlierResult(t *testing.T) {
 		before := w.stored("cron")
 		u := w.host()
 		ctx, cancel := context.WithCancel(w.Context())
-		u.set(atStep(writeOfStart, during(cancel)))
+		u.set(writing(wire.RunStarted, during(cancel)))
 		forced := Period{Cron: "@hourly", Zone: "UTC", Force: true}
 		w.ends(w.begin(ctx, u, forced, 0, w.forbidden), 0, ErrUnavailable, context.Canceled)
 		w.check(w.stored("cron") == before, "the record is %q, want %q", w.stored("cron"), before)
@@ -167,14 +169,6 @@ func TestAJobThatLosesItsLockIsRetriedAndRecordsNothing(t *testing.T) {
 		ofLock, ofWork := u.lock.SplitError(w.ends(running, JobRan, ErrLost))
 		w.check(ofLock != nil && ofWork == nil, "got %v of the lock, and %v of the work", ofLock, ofWork)
 		w.hasRecorded("2 failed")
-	})
-}
-
-func TestAJobThatOutlastsMaxHoldRecordsItsResultWhileItHasTheKey(t *testing.T) {
-	forJobs(t, func(w *jobWorld) {
-		w.calls(w.hostWith(Options{MaxHold: time.Second}), nightly, untilLost, JobRan)
-		w.hasRecorded("1 succeeded")
-		w.isFree()
 	})
 }
 

@@ -127,10 +127,9 @@ func (w *jobWorld) hasRecorded(wanted string) {
 func TestAJobRunsOnceInEachPeriod(t *testing.T) {
 	forJobs(t, func(w *jobWorld) {
 		a, b := w.host(), w.host()
-		periods := []Period{{Cron: "0 * * * * *", Zone: "Asia/Tokyo"}, {Every: time.Minute}}
-		for range 2 {
-			minute := time.Now()
-			for _, period := range periods {
+		for _, period := range []Period{{Cron: "0 * * * * *", Zone: "Asia/Tokyo"}, {Every: time.Minute}} {
+			for range 2 {
+				minute := time.Now()
 				w.calls(a, period, func(_ context.Context, run *JobRun) error {
 					if !run.Scheduled.Equal(minute) || run.Attempt != 1 {
 						return fmt.Errorf("attempt %d is for %v", run.Attempt, run.Scheduled)
@@ -139,9 +138,9 @@ func TestAJobRunsOnceInEachPeriod(t *testing.T) {
 				}, JobRan)
 				time.Sleep(3 * time.Second)
 				w.calls(b, period, w.forbidden, JobDone)
+				w.isFree()
+				time.Sleep(time.Until(minute.Add(time.Minute)))
 			}
-			w.isFree()
-			time.Sleep(time.Until(minute.Add(time.Minute)))
 		}
 	})
 }
@@ -159,6 +158,7 @@ func TestAJobWritesTheRecordsOfTheOtherClients(t *testing.T) {
 		w.calls(u, nightly, lasting(time.Second, nil), JobRan)
 		expect("cron", "946684800 1 succeeded 1000 - web%201 946771140000000 UTC 0 0 * * *", 368*day-time.Minute)
 		expect("last", "946684800 1 succeeded 1000 - web%201", 368*day-time.Minute)
+		time.Sleep(time.Minute)
 		w.calls(u, Period{Every: day}, failing, JobRan, errOfJob)
 		expect("every.86400000", "10957 1 failed 1 - web%201", 7*day)
 		w.calls(u, Period{Name: "v 7"}, succeeding, JobRan)
@@ -375,7 +375,7 @@ func TestASkippedCallWarnsOfAWrongTime(t *testing.T) {
 		w.mentions(w.logged(), "far from every scheduled time")
 
 		w.ok(w.admin.Set(w.Context(), wire.RecordKey(w.key, "every.86400000"), "7 10960 1 succeeded 5 - other", 0).Err())
-		w.calls(u, Period{Every: 24 * time.Hour}, w.forbidden, JobDone)
+		w.calls(u, Period{Every: 24 * time.Hour}, w.forbidden, 0, ErrInvalid)
 		w.mentions(w.logged(), "clock was set back")
 	})
 }

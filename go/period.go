@@ -28,7 +28,8 @@ type Period struct {
 	Was []string
 
 	// Every makes periods of this length, from 1 s to 366 days. They are centred on its multiples since 1970, so an
-	// hour lasts from minute 30 to minute 30.
+	// hour lasts from minute 30 to minute 30. A call just after such a boundary belongs to a run that began just before
+	// it. Give each interval a key of its own: a call just after a run in another one gets [ErrInvalid].
 	Every time.Duration
 
 	// Name names a single period, such as a release, in at most 64 bytes. It must not have white space, a byte order
@@ -41,7 +42,8 @@ type Period struct {
 	// A job with retries must be idempotent.
 	Retries int
 	// Force runs the job even if it has succeeded in this period, has no retry left, or last ran by another schedule.
-	// The run still needs the lock, and its result replaces the earlier one.
+	// The run still needs the lock, and its result replaces the earlier one. That also corrects a record which lies more
+	// than a period ahead of the server's clock.
 	Force bool
 }
 

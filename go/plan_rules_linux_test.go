@@ -359,7 +359,8 @@ func (r *planRun) endJob(v *visit, started *jobStart, outcome JobOutcome, err er
 		started.isRecorded = err == nil
 	}
 	isDone := func(run *jobStart) bool {
-		return run.key == v.Key && run.hasSucceeded && run.scheduled+jobPeriod/2 >= v.began
+		// A call within a sixteenth of a period after a boundary may join the run before it.
+		return run.key == v.Key && run.hasSucceeded && run.scheduled+jobPeriod/2+jobPeriod/16 >= v.began
 	}
 	r.require(outcome != JobDone || slices.ContainsFunc(r.jobs, isDone), "15.25 only a job that has succeeded is done", "no run has")
 }

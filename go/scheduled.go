@@ -89,7 +89,7 @@ func (l *jobLoop) awaitRun(ctx context.Context) (*startedRun, error) {
 		call.called = latest
 		outcome, err := call.settle(ctx, next.Sub(now))
 		// After any other error, the scheduled time stays open for the next try.
-		if err == nil || errors.As(err, new(job.OtherSchedule)) {
+		if err == nil || errors.As(err, new(job.OtherSchedule)) || errors.Is(err, job.ErrOtherInterval) {
 			l.Pass(now)
 		}
 		if err != nil || outcome == JobRan {

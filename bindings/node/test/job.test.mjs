@@ -8,7 +8,7 @@ import { Job, readerOf } from "tenure";
 
 import { startProxy } from "./support/proxy.mjs";
 import { addressOf, connect, connectRival, server, uniqueKey } from "./support/servers.mjs";
-import { aborted, deferred, isPending, PATIENCE, rejection, until } from "./support/waits.mjs";
+import { deferred, isPending, PATIENCE, rejection, until } from "./support/waits.mjs";
 
 const V1 = { name: "v1" };
 
@@ -67,7 +67,12 @@ test("a run knows its time, guards writes, and cannot be released", async (t) =>
   });
   assert.match(await server.get(`{${key}}:tenure.run.cron`), / succeeded .* 0 0 1 7 \*$/);
 
-  const every = await new Job(client.lock(key), { every: 3_600_000 }).run((run) => run.scheduled);
+  const hourly = { every: 3_600_000 };
+  await assert.rejects(new Job(client.lock(key), hourly).run(never), {
+    code: "invalid",
+    message: /another interval/,
+  });
+  const every = await new Job(client.lock(uniqueKey()), hourly).run((run) => run.scheduled);
   assert.equal(every.value.getTime() % 3_600_000, 0);
   const named = await new Job(client.lock(key), { ...V1, keep: 600_000 }).run((run) => run);
   assert.equal(named.value.scheduled, null);
@@ -161,14 +166,6 @@ test("a loss aborts the work, and is the error of the call", async (t) => {
   };
   await assert.rejects(job.run(work), { code: "lost", reason: "gone" });
   assert.equal(await lastRun(key), "1 started");
-});
-
-test("a result is recorded after maxHold, while the key lasts", async (t) => {
-  const key = uniqueKey();
-  const job = new Job(connect(t).lock(key, { maxHold: 2_000, minValidity: 0 }), V1);
-  const { value } = await job.run((run) => aborted(run.signal));
-  assert.equal(value.reason, "max_hold");
-  assert.equal(await lastRun(key), "1 succeeded");
 });
 
 test("a close ends the waits, and lets the running job record its result", async (t) => {
@@ -298,7 +295,10 @@ test("onEvent gets the warning about a clock that was set back", async (t) => {
   const hour = 3_600_000;
   const tomorrow = Math.round(Date.now() / hour) + 24;
   await server.set(`{${key}}:tenure.run.every.${hour}`, `7 ${tomorrow} 1 succeeded 1500 - other`);
-  assert.equal((await new Job(lock, { every: hour }).run(never)).outcome, "done");
+  await assert.rejects(new Job(lock, { every: hour }).run(never), {
+    code: "invalid",
+    message: /force one run/,
+  });
   assert.match((await warning()).message, /clock was set back .* due_again_in=8\d{4}\./);
 });
 

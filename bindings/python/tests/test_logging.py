@@ -48,7 +48,8 @@ def test_a_key_without_a_ttl_is_a_warning(client, server, key, caplog):
 def test_a_job_warns_of_a_clock_that_was_set_back(client, server, key, caplog):
     tomorrow = round(time.time() / 3600) + 24
     server.set(f"{{{key}}}:tenure.run.every.3600000", f"7 {tomorrow} 1 succeeded 1500 - other")
-    assert client.lock(key).once(tenure.Period.every(3600)).reason == "done"
+    with pytest.raises(tenure.Invalid, match="force one run"):
+        client.lock(key).once(tenure.Period.every(3600))
     client.close()
     assert events(caplog, key) == [("WARNING", "the")]
     assert "the server's clock was set back" in caplog.text

@@ -26,8 +26,8 @@ pub(crate) const NOT_WRITTEN: u8 = 74;
 /// Another client holds the lock.
 pub(crate) const BUSY: u8 = 75;
 
-/// The job has already run in this period, but under a different schedule from the one given in
-/// this call.
+/// The job has already run in this period, but under a different schedule or interval from the one
+/// given in this call.
 pub(crate) const OTHER_CALENDAR: u8 = 78;
 
 /// The command exists but cannot be executed.
@@ -114,7 +114,7 @@ const TABLE: [Meaning; 33] = [
     of(BUSY, &["extend", "release", "retire"], "another holds the lock"),
     of(BUSY, &["wait"], "the lock was held for the whole wait"),
     of(BUSY, &["ping"], "another holds the lock KEY, so it was not tried"),
-    of(OTHER_CALENDAR, &["once"], "the run of this period had another --cron or --tz"),
+    of(OTHER_CALENDAR, &["once"], "the run of this period had another --cron, --tz or --every"),
     of(NOT_EXECUTABLE, &["run", "once", "elect"], "CMD cannot be executed"),
     of(NOT_FOUND, &["run", "once", "elect"], "CMD is not found"),
 ];

@@ -277,6 +277,28 @@ fn not_acquired(
                 .hint("to change the schedule, add --was 'EXPR' or --was 'CRON_TZ=ZONE EXPR' with the old one")
                 .hint("--force runs the job now")
         }
+        AcquireError::OtherInterval { holder, .. } => {
+            let what = format!(
+                "the job {key} is not run, since {holder} has just run it in another interval or \
+                 kind of period"
+            );
+            Failure::new(exit::OTHER_CALENDAR, what)
+                .hint(
+                    "give all hosts the same --every or --cron, or each interval a KEY of its own",
+                )
+                .hint("--force runs the job now")
+        }
+        AcquireError::ClockSetBack { due_again_in, .. } => {
+            let what = format!(
+                "the job {key} is skipped for {}: the server's clock was set back by more than a \
+                 period since the last run",
+                seconds(*due_again_in)
+            );
+            let hint = "if the clock is right now, run the job once with --force, which corrects \
+                        the record";
+            let failure = Failure::new(settings.busy, what).hint(hint);
+            Failure { skipped: Some(failure::Skipped::NotDue), ..failure }
+        }
         error => failure::indeterminate(
             &format!("could not determine whether the lock {key} is free"),
             error,

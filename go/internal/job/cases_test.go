@@ -42,6 +42,9 @@ type bench struct {
 	line   string
 	rules  Rules
 	record *wire.Record
+	// last is the last run of any kind, and waited how long after its beginning a call reads the records.
+	last   *wire.Record
+	waited time.Duration
 	// called is the time of the latest call, and due the run that it found due.
 	called time.Time
 	due    *Due
@@ -129,6 +132,11 @@ func (b *bench) runRecordLine(line string) {
 	case "record":
 		b.record = wire.ParseRecord(b.stored(text))
 		b.expect(b.record != nil, true)
+	case "last":
+		b.last = wire.ParseRecord(b.stored(text))
+		b.expect(b.last != nil, true)
+	case "waited":
+		b.waited = b.seconds(text)
 	default:
 		b.runRecordCheck(word, text)
 	}
@@ -203,10 +211,13 @@ func (b *bench) checkOffSchedule(isWanted bool) {
 func (b *bench) call(at time.Time) (result string) {
 	var err error
 	b.called = at
-	b.due, err = b.rules.DueRun(b.record, at)
+	now := at.Add(b.waited)
+	b.due, err = b.rules.DueRun(b.record, at, now)
 	switch {
 	case err != nil:
 		return "refused"
+	case b.due != nil && b.rules.Clashes(b.last, b.record, at, now):
+		return "clashes"
 	case b.due != nil:
 		return "due"
 	case b.record.State == wire.RunSucceeded:
@@ -240,8 +251,10 @@ func (b *bench) stored(text string) string {
 	if len(words) > 1 && strings.Contains(words[1], "T") {
 		words[1] = fmt.Sprint(b.time(words[1]).Unix())
 	}
-	if len(words) > 7 && strings.Contains(words[7], "T") {
-		words[7] = fmt.Sprint(b.time(words[7]).UnixMicro())
+	for _, place := range []int{0, 7} {
+		if len(words) > place && strings.Contains(words[place], "T") {
+			words[place] = fmt.Sprint(b.time(words[place]).UnixMicro())
+		}
 	}
 	return strings.Join(words, " ")
 }

@@ -37,15 +37,15 @@ type OtherSchedule string
 
 func (o OtherSchedule) Error() string { return string(o) }
 
-// DueRun returns the run that is due for a call that began at this time. It returns nil if the last run, which may be
-// nil, has settled the call's period, and otherwise may fail with [OtherSchedule].
+// DueRun returns the run that is due for a call that began at the time called. It returns nil if the last run, which may
+// be nil, has settled the call's period, and otherwise may fail with [OtherSchedule].
 //
 // The decision is final only under the lock, since another client may run the job after the record was read.
-func (r Rules) DueRun(last *wire.Record, called time.Time) (*Due, error) {
+func (r Rules) DueRun(last *wire.Record, called, now time.Time) (*Due, error) {
 	if last != nil && last.Schedule != nil && r.Calendar != nil && !means(r.Calendar, last.Schedule) {
-		return r.dueAfterOther(last, called)
+		return r.dueAfterOther(last, called, now)
 	}
-	due := r.dueIn(r.numberAfter(last, called), last)
+	due := r.dueBy(r.Periods, last, called, now)
 	if due != nil {
 		due.schedule = r.schedule(due.period)
 	}
@@ -56,13 +56,20 @@ func means(c *calendar.Calendar, recorded *wire.Schedule) bool {
 	return c.Means(recorded.Expression, recorded.Zone)
 }
 
-// numberAfter returns the number of a call's period. The last run, if any, must have had the same schedule.
-func (p Periods) numberAfter(last *wire.Record, called time.Time) int64 {
-	number := p.at(called).number
-	if last != nil && p.Calendar != nil && covers(last, p.Scheduled(number)) {
-		return last.Period
+// dueBy is dueIn for the call's period among these periods. The last run, if any, must have had the same schedule.
+func (r Rules) dueBy(periods Periods, last *wire.Record, called, now time.Time) *Due {
+	number := periods.at(called).number
+	if last == nil {
+		return r.dueIn(number, nil)
 	}
-	return number
+	// A forced run replaces a record from the future, which would keep the job from running until the clock has caught up.
+	if r.IsForced && periods.DueAgainIn(last.Period, now) > 0 {
+		return &Due{Periods: r.Periods, period: number, attempt: 1, overridden: resultOf(last)}
+	}
+	if periods.Calendar != nil && covers(last, periods.Scheduled(number)) || r.joins(last, called, now) {
+		return r.dueIn(last.Period, last)
+	}
+	return r.dueIn(number, last)
 }
 
 // covers reports whether a run has served a scheduled time of its own schedule.
@@ -97,7 +104,7 @@ func (r Rules) dueIn(number int64, last *wire.Record) *Due {
 }
 
 // dueAfterOther is DueRun for a last run that had another schedule.
-func (r Rules) dueAfterOther(last *wire.Record, called time.Time) (*Due, error) {
+func (r Rules) dueAfterOther(last *wire.Record, called, now time.Time) (*Due, error) {
 	theirs := last.Schedule
 	takesOver := slices.ContainsFunc(r.Former, func(former *calendar.Calendar) bool { return means(former, theirs) })
 	lasts := called.Before(theirs.Ends)
@@ -109,16 +116,15 @@ func (r Rules) dueAfterOther(last *wire.Record, called time.Time) (*Due, error) 
 	// A run that is forced from another zone, as from a laptop, keeps the recorded schedule. Replacing it would make
 	// the job's regular hosts fail.
 	if r.IsForced && !takesOver && !r.Calendar.IsIn(theirs.Zone) {
-		number := last.Period
 		if periods, isKnown := r.following(theirs); isKnown {
-			number = periods.numberAfter(last, called)
+			return r.byScheduleOf(last, r.dueBy(periods, last, called, now)), nil
 		}
-		return r.dueByScheduleOf(last, number), nil
+		return r.byScheduleOf(last, r.dueIn(last.Period, last)), nil
 	}
 	// A run covers all times up to its own, even those of another schedule.
 	number := r.at(called).number
 	if !r.IsForced && number <= last.Period {
-		return r.dueByScheduleOf(last, last.Period), nil
+		return r.byScheduleOf(last, r.dueIn(last.Period, last)), nil
 	}
 	due := &Due{Periods: r.Periods, period: number, attempt: 1, schedule: r.schedule(number)}
 	if lasts {
@@ -130,9 +136,8 @@ func (r Rules) dueAfterOther(last *wire.Record, called time.Time) (*Due, error) 
 	return due, nil
 }
 
-// dueByScheduleOf is dueIn for a run that follows the schedule of the last one, instead of the call's own.
-func (r Rules) dueByScheduleOf(last *wire.Record, number int64) *Due {
-	due := r.dueIn(number, last)
+// byScheduleOf makes a due run, if there is one, follow the schedule of the last run instead of the call's own.
+func (r Rules) byScheduleOf(last *wire.Record, due *Due) *Due {
 	if due == nil {
 		return nil
 	}

@@ -68,6 +68,6 @@ func (l *Loop) wasMissed(last *wire.Record, scheduled time.Time) bool {
 
 func (l *Loop) isDue(last *wire.Record, scheduled time.Time) bool {
 	// Ignore the error, which says that another schedule is in force. No run is due then.
-	due, _ := l.DueRun(last, scheduled)
+	due, _ := l.DueRun(last, scheduled, scheduled)
 	return due != nil
 }

@@ -132,10 +132,13 @@ func (w WriteRecord) Encode(bool) Call {
 	// The wire format has the schedule only in the job's own record, and not in the copy.
 	last := w.Record
 	last.Schedule = nil
-	keys := []string{w.Lock, RecordKey(w.Lock, w.Name), RecordKey(w.Lock, "last")}
+	keys := []string{w.Lock, RecordKey(w.Lock, w.Name), RecordKey(w.Lock, LastRun)}
 	return newCall(WriteRecordScript, keys, w.Token, w.Record.String(), millis(w.Keep), millis(w.KeepLast),
 		wordIf(w.Record.Schedule != nil, last.String()))
 }
+
+// LastRun names the copy of the record of a job's last run, in any kind of period.
+const LastRun = "last"
 
 // RecordKey returns the key of a job's record with this name.
 func RecordKey(lock, name string) string { return derivedKey(lock, "run."+name) }

@@ -200,10 +200,12 @@ name the old one with --was.
 
 --every: periods are centered on the multiples of their length, so a job that cron starts at 10:00
 belongs to 10:00, on hosts that are a little early, too. Periods of a day end at noon UTC. A call
-that is skipped shortly before the end of its period says so, unless it has --quiet.
+that is skipped shortly before the end of its period says so, unless it has --quiet. A call just after
+the end of a period belongs to a run that began just before it.
 
 With both, a period is remembered beyond the end of the next one, and hosts' clocks do not matter.
-A call belongs to the period in which it began, whatever --jitter and --wait add.
+A call belongs to the period in which it began, whatever --jitter and --wait add. It exits with 78
+if the job has just run with another --every, or with --cron instead of --every or the reverse.
 
 --wait: the call outlasts an outage, and waits while CMD runs on another host. It exits with 0
 once that run has succeeded. If that run fails or does not finish, one of the waiting calls runs CMD

@@ -67,17 +67,6 @@ pub(super) fn begin(
             }
             Ok(run)
         }
-        Once::Done(PastRun { due_again_in: Some(left), .. })
-        | Once::Failed(PastRun { due_again_in: Some(left), .. }) => {
-            let what = format!(
-                "the job {key} is skipped for {}: the server's clock was set back by more than a \
-                 period since the last run",
-                seconds(left)
-            );
-            let hint = "to run it earlier, give --force or use another KEY";
-            let failure = Failure::new(settings.busy, what).hint(hint);
-            Err(Failure { skipped: Some(Skipped::NotDue), ..failure })
-        }
         Once::Done(run) if may_be_early(job, &run) => {
             let left = seconds(run.period_ends_in.unwrap_or_default());
             let what = format!(

@@ -126,6 +126,39 @@ pub enum AcquireError {
         /// job.
         ends_in: Duration,
     },
+    /// The job has just run in periods of another length, or by a schedule instead of a length or
+    /// the reverse, so this call would repeat that run. The job did not begin, and no key of this
+    /// call remains.
+    #[error(
+        "acquiring {}: {} has just run the job in another interval or kind of period; give all \
+         hosts the same period, or each interval a key of its own; a forced call runs the job anyway",
+        named(Some(key)),
+        Holder::Tenure(holder.clone())
+    )]
+    #[non_exhaustive]
+    OtherInterval {
+        /// The lock's key.
+        key: LockKey,
+        /// The client that made the last run.
+        holder: HolderLabel,
+    },
+    /// The job's last run lies more than a period ahead of the server's clock, so it is unknown
+    /// whether the job has run in this period. The job did not begin, and no key of this call
+    /// remains.
+    #[error(
+        "acquiring {}: the job is not due for another {}s, since the server's clock was set back by \
+         more than a period after its last run; if the clock is right now, force one run, which \
+         corrects the record",
+        named(Some(key)),
+        due_again_in.as_secs()
+    )]
+    #[non_exhaustive]
+    ClockSetBack {
+        /// The lock's key.
+        key: LockKey,
+        /// How long until the last run's period ends.
+        due_again_in: Duration,
+    },
 }
 
 /// Why it is unknown whether a lock is free: the server failed or, of several servers, too few

@@ -74,9 +74,11 @@ impl AcquireError {
         match self {
             Self::Config { error, .. } => error.kind(),
             Self::TimedOut { .. } => ErrorKind::Busy,
-            Self::NotALock { .. } | Self::WouldDeadlock { .. } | Self::OtherCalendar { .. } => {
-                ErrorKind::Invalid
-            }
+            Self::NotALock { .. }
+            | Self::WouldDeadlock { .. }
+            | Self::OtherCalendar { .. }
+            | Self::OtherInterval { .. }
+            | Self::ClockSetBack { .. } => ErrorKind::Invalid,
             Self::NoQuorum(_) => ErrorKind::Unavailable,
             Self::Lost(_) => ErrorKind::Lost,
             Self::EngineStopped { .. } => ErrorKind::Closed,

@@ -2,6 +2,7 @@
 
 use tenure::{
     blocking::Client,
+    error::AcquireError,
     job::{Once, Period},
 };
 use tenure_testkit::{Server, ServerKind, unique_key};
@@ -22,15 +23,18 @@ fn in_mid_period(kind: ServerKind) -> Server {
     server
 }
 
-/// Runs a job that is due every minute. Returns whether it was due. Else it is done, and the second
-/// value is the number of minutes until it is due again, if a clock was set back.
+/// Runs a job that is due every minute. Returns whether it was due. If the call fails because a
+/// clock was set back, the second value is the number of minutes until it is due again.
 fn run(client: &Client, key: &str) -> (bool, Option<u64>) {
-    match client.lock(key).once(&Period::every(secs(60))).unwrap() {
-        Once::Due(run) => {
+    match client.lock(key).once(&Period::every(secs(60))) {
+        Ok(Once::Due(run)) => {
             run.succeed().unwrap();
             (true, None)
         }
-        Once::Done(run) => (false, run.due_again_in.map(|left| (left.as_secs() + 30) / 60)),
+        Ok(Once::Done(_)) => (false, None),
+        Err(AcquireError::ClockSetBack { due_again_in, .. }) => {
+            (false, Some((due_again_in.as_secs() + 30) / 60))
+        }
         other => panic!("{other:?}"),
     }
 }

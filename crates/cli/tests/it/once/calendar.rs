@@ -318,7 +318,7 @@ fn status_shows_the_next_run_and_a_missed_one() {
 
     daily().stdout("2027-03-14T07:30:00-04:00\n");
     assert_eq!(schedule()["missed"], false);
-    call(once(), "job", &["--every", "1d"]).code(0);
+    call(once(), "job", &["--every", "1d", "--force"]).code(0);
     assert_eq!(schedule(), Value::Null, "the job has left its calendar");
 }
 

@@ -37,6 +37,24 @@ fn a_call_that_is_skipped_near_the_end_of_its_period_says_so() {
 }
 
 #[test]
+fn a_tick_runs_once_on_a_boundary_and_in_another_interval() {
+    let server = Server::builder(ServerKind::Redis70).shim().start();
+    let once = |options: &[&str]| {
+        let once = Tenure::to("once").server(&server).args(options.iter().copied());
+        once.args(["job"]).sh("echo ran").run()
+    };
+    // Noon of the first day of 2100.
+    let noon_us = (4_102_444_800 + 12 * 3_600) * 1_000_000;
+    server.clock().freeze_at_us(noon_us - 2_000_000);
+    once(&["--every", "1d"]).code(0).stdout("ran\n");
+    server.clock().freeze_at_us(noon_us);
+    once(&["--every", "1d"]).code(0).stdout("").silent();
+    let refused = once(&["-q", "-E", "0", "--every", "12h"]).code(78).stdout("");
+    refused.mentions(&["another interval", "a KEY of its own"]);
+    once(&["--every", "12h", "--force"]).code(0).stdout("ran\n");
+}
+
+#[test]
 fn the_command_is_told_its_period() {
     let server = Server::builder(ServerKind::Redis70).shim().start();
     // Ten minutes before the end of 2099.

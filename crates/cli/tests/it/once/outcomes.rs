@@ -65,4 +65,9 @@ fn a_job_skipped_because_of_a_clock_that_was_set_back_says_so() {
         let report = job.args(["--report", "1", &key, "true"]).run().stdout;
         assert!(report.contains(r#""outcome":"busy""#), "{report}");
     }
+
+    let job = || Tenure::to("once").server(&server).args(["--every", "1h"]);
+    job().args(["--force", &key, "true"]).run().code(0);
+    server.clock().step_ms(3_600_000);
+    job().args([&key]).sh("echo ran").run().code(0).stdout("ran\n");
 }

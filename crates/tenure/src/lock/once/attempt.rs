@@ -74,7 +74,7 @@ impl Lock {
         wait: Wait,
     ) -> Result<Once, AcquireError> {
         let time = ServerTime::of(first);
-        let settled = match call.decide(first)? {
+        let settled = match self.decide(call, first).await? {
             // A run that started but has no result may be dead or still running. Only the lock
             // shows which, so go on and try to acquire it.
             Break(Once::Failed(run)) if run.state == JobState::Started => None,
@@ -120,6 +120,31 @@ impl Lock {
         Err(self.no_quorum(FailedStep::RuleOutEviction, errors))
     }
 
+    /// Decides from a read of the job's own record, and refuses a due run if one in another interval
+    /// has served the call's tick. Only a due run costs a further request.
+    async fn decide(
+        &self,
+        call: &Call<'_>,
+        own: &RecordRead,
+    ) -> Result<ControlFlow<Once, Due>, AcquireError> {
+        let decision = call.decide(own)?;
+        let tick = call.tick();
+        if decision.is_break() || !tick.can_clash() {
+            return Ok(decision);
+        }
+        let read = self.read_for_run(&RecordName::last(), None).await?;
+        let Some(last) = read.record else { return Ok(decision) };
+        if !tick.clashes(&last, own.record.as_ref(), read.wall_us) {
+            return Ok(decision);
+        }
+        // A run in the call's own interval may have begun between the two reads.
+        let own = self.read_for_run(call.name, None).await?;
+        if !tick.clashes(&last, own.record.as_ref(), read.wall_us) {
+            return Ok(decision);
+        }
+        Err(AcquireError::OtherInterval { key: call.key.clone(), holder: last.holder })
+    }
+
     /// Decides under the lock whether the job is due, and records its start.
     async fn begin(
         &self,
@@ -129,7 +154,7 @@ impl Lock {
     ) -> Result<ControlFlow<Once, Start>, AcquireError> {
         // Another client may have run the job since the first read.
         let read = self.read_for_run(call.name, Some(call.open_for(earlier))).await?;
-        let due = match call.decide(&read)? {
+        let due = match self.decide(call, &read).await? {
             Continue(due) => due,
             Break(settled) => {
                 _ = self.write_again(guard, call, &read).await;

@@ -11,7 +11,7 @@ use tenure_core::{
     RecordedCalendar, Timestamp, Ttl,
 };
 
-use super::{Once, PastRun};
+use super::{Once, PastRun, tick::Tick};
 use crate::{
     clock,
     engine::RecordRead,
@@ -47,7 +47,7 @@ impl ServerTime {
 pub(super) struct Call<'a> {
     pub(super) period: &'a Period,
     pub(super) name: &'a RecordName,
-    key: &'a LockKey,
+    pub(super) key: &'a LockKey,
     /// When the call began, by the servers' clocks. The call stays in the period of that moment, so
     /// that a caller that waits does not take the next period.
     pub(super) began_us: u64,
@@ -105,20 +105,35 @@ impl<'a> Call<'a> {
         {
             return self.decide_after_other(last, theirs, other, read.wall_us);
         }
-        Ok(self.decide_in(self.number_by(self.period, last), last, read.wall_us))
+        Ok(self.decide_by(self.period, last, read.wall_us))
     }
 
-    /// Returns the number of this call's period under `periods`. If there is a `last` run,
-    /// `periods` must have the same schedule as that run.
-    fn number_by(&self, periods: &Period, last: Option<&JobRecord>) -> u64 {
+    pub(super) const fn tick(&self) -> Tick<'a> {
+        Tick { period: self.period, at_us: self.began_us }
+    }
+
+    /// Decides in this call's period under `periods`. If there is a `last` run, `periods` must have
+    /// the same schedule as that run.
+    fn decide_by(
+        &self,
+        periods: &Period,
+        last: Option<&JobRecord>,
+        wall_us: u64,
+    ) -> ControlFlow<Once, Due> {
         let number = periods.number_at(self.began_us);
+        let Some(run) = last else { return self.decide_in(number, None, wall_us) };
+        // A forced run replaces a record from the future, which would keep the job from running
+        // until the clock has caught up.
+        if self.period.is_forced && periods.due_again_in(run.period, wall_us).is_some() {
+            return Continue(Due { overridden: result_of(run), ..Due::new(number, 1) });
+        }
         // Hosts with different versions of the time zone database may compute different times for
         // the same day's run, so use the period of the last run if that has served this time.
         let scheduled_us = periods.scheduled_us(number).unwrap_or(u64::MAX);
-        match last {
-            Some(last) if last.covers(scheduled_us) => last.period,
-            _ => number,
+        if run.covers(scheduled_us) || self.tick().joins(run, wall_us) {
+            return self.decide_in(run.period, last, wall_us);
         }
+        self.decide_in(number, last, wall_us)
     }
 
     fn decide_in(
@@ -172,10 +187,10 @@ impl<'a> Call<'a> {
         // If a run is forced from another time zone, as from a laptop, keep the recorded schedule.
         // Replacing it would make the job's regular hosts fail with `OtherCalendar`.
         if is_forced && other == OtherSchedule::InOtherZone {
-            let periods = self.period.by_schedule_of(last);
-            let number =
-                periods.map_or(last.period, |periods| self.number_by(&periods, Some(last)));
-            let decision = self.decide_in(number, Some(last), wall_us);
+            let decision = match self.period.by_schedule_of(last) {
+                Some(periods) => self.decide_by(&periods, Some(last), wall_us),
+                None => self.decide_in(last.period, Some(last), wall_us),
+            };
             return Ok(decision.map_continue(|due| self.keeping(due, last, theirs)));
         }
         // This call's scheduled time is not later than the last run's, and a run covers all times

@@ -15,6 +15,7 @@ mod scheduled_runs;
 #[cfg(test)]
 #[cfg(feature = "cron")]
 mod shared_tests;
+mod tick;
 
 use std::time::Duration;
 
@@ -89,7 +90,8 @@ impl Lock {
     /// # Errors
     ///
     /// Those of [`Lock::try_acquire`]. Also [`AcquireError::Config`] for an invalid period, and for
-    /// a permit or a reader, and [`AcquireError::OtherCalendar`].
+    /// a permit or a reader. [`AcquireError::OtherCalendar`] and [`AcquireError::OtherInterval`] if
+    /// the job's hosts disagree about its periods, and [`AcquireError::ClockSetBack`].
     ///
     /// # Cancel safety
     ///
@@ -178,7 +180,13 @@ impl Lock {
         let mut budget = WaitBudget::begin(Wait::Within(longest));
         let (first, called_us) = self.read_patiently(&name, &mut budget).await?;
         let call = Call::new(&key, period, &name, period.began_us(called_us));
-        Box::pin(self.settle(call, first, &mut budget)).await
+        match Box::pin(self.settle(call, first, &mut budget)).await? {
+            Once::Done(PastRun { due_again_in: Some(due_again_in), .. })
+            | Once::Failed(PastRun { due_again_in: Some(due_again_in), .. }) => {
+                Err(AcquireError::ClockSetBack { key, due_again_in })
+            }
+            found => Ok(found),
+        }
     }
 
     /// Returns the last run that [`Lock::once`] began, in any period. Runs are remembered for a

@@ -78,8 +78,9 @@ impl Lock {
     /// # Errors
     ///
     /// Those of [`Lock::once`], but [`AcquireError::NoQuorum`] only for a fault that does not pass
-    /// by itself, such as a wrong password. After [`AcquireError::OtherCalendar`], the next call
-    /// waits for the next scheduled time. Also [`AcquireError::Config`] for a named or a forced
+    /// by itself, such as a wrong password. After [`AcquireError::OtherCalendar`] or
+    /// [`AcquireError::OtherInterval`], the next call waits for the next scheduled time. A clock
+    /// that was set back is only logged. Also [`AcquireError::Config`] for a named or a forced
     /// period.
     ///
     /// # Cancel safety
@@ -155,7 +156,8 @@ impl ScheduledRuns {
     /// Those of [`Lock::once`]. Report the error, and call this method again, which first pauses
     /// for 10 s unless it has waited through an outage. An outage is reported every 10 s, or at the
     /// following scheduled time if it began while the lock was awaited.
-    /// [`AcquireError::OtherCalendar`] is reported once for each scheduled time.
+    /// [`AcquireError::OtherCalendar`] and [`AcquireError::OtherInterval`] are reported once for
+    /// each scheduled time. A clock that was set back is only logged.
     ///
     /// # Cancel safety
     ///
@@ -191,7 +193,10 @@ impl ScheduledRuns {
             let mut budget = WaitBudget::begin(Wait::Within(left));
             let found = Box::pin(self.lock.settle(call, read, &mut budget)).await;
             // After any other error, the scheduled time stays open for the next call.
-            if matches!(found, Ok(_) | Err(AcquireError::OtherCalendar { .. })) {
+            if let Ok(_)
+            | Err(AcquireError::OtherCalendar { .. } | AcquireError::OtherInterval { .. }) =
+                found
+            {
                 self.position.pass(now_us);
             }
             if let Once::Due(run) = found? {

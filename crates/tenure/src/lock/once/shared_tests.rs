@@ -19,7 +19,7 @@ use crate::{
     calendar::Calendar,
     engine::RecordRead,
     error::{AcquireError, ConfigError},
-    lock::Period,
+    lock::{Period, period::micros},
 };
 
 #[test]
@@ -62,10 +62,14 @@ fn calendars_pass_the_cases_that_both_clients_share() {
 fn calls_pass_the_cases_that_both_clients_share() {
     let mut period = Period::named("unset");
     let mut record = None;
+    let mut last = None;
+    let mut waited = Duration::ZERO;
     let mut decision = Decision::Refused;
     check_lines("records.txt", |word, text| {
         match word {
-            "case" => record = None,
+            "case" => (record, last, waited) = (None, None, Duration::ZERO),
+            "last" => last = Some(JobRecord::read(stored(text).as_bytes()).unwrap()),
+            "waited" => waited = seconds(text),
             "record" => record = Some(JobRecord::read(stored(text).as_bytes()).unwrap()),
             "cron" | "every" | "name" | "retries" | "force" | "tolerance" | "keep" | "was" => {
                 period = changed_period(&period, word, text);
@@ -77,7 +81,8 @@ fn calls_pass_the_cases_that_both_clients_share() {
             "unreadable" => return compare(&JobRecord::read(stored(text).as_bytes()), &None),
             "call" => {
                 let (at, expected) = text.split_once(" => ").unwrap();
-                decision = Decision::of(&period, record.clone(), time_us(at));
+                let read = read_of(record.clone(), time_us(at) + micros(waited));
+                decision = Decision::of(&period, time_us(at), &read, last.as_ref());
                 return compare(&decision.name(), &expected);
             }
             _ => return decision.check(word, text),
@@ -155,15 +160,18 @@ enum Decision {
     Done(PastRun),
     Failed(PastRun),
     Refused,
+    Clashes,
 }
 
 impl Decision {
-    fn of(period: &Period, record: Option<JobRecord>, wall_us: u64) -> Self {
+    fn of(period: &Period, began_us: u64, read: &RecordRead, last: Option<&JobRecord>) -> Self {
         let key = LockKey::new("job").unwrap();
         let name = period.record_name().unwrap();
-        let call = Call::new(&key, period, &name, wall_us);
-        let read = read_of(record, wall_us);
-        match call.decide(&read) {
+        let call = Call::new(&key, period, &name, began_us);
+        let wall_us = read.wall_us;
+        let clashes = |last| call.tick().clashes(last, read.record.as_ref(), wall_us);
+        match call.decide(read) {
+            Ok(Continue(_)) if last.is_some_and(clashes) => Self::Clashes,
             Ok(Continue(due)) => {
                 let fencing_token = FencingToken::new(900).unwrap();
                 let start = call.start(&due, fencing_token, HolderLabel::new("me").unwrap());
@@ -184,6 +192,7 @@ impl Decision {
             Self::Done(_) => "done",
             Self::Failed(_) => "failed",
             Self::Refused => "refused",
+            Self::Clashes => "clashes",
         }
     }
 
@@ -245,7 +254,7 @@ fn time_us(text: &str) -> u64 {
 fn stored(record: &str) -> String {
     let words = record.split(' ').enumerate().map(|(place, word)| match place {
         1 if word.contains('T') => (time_us(word) / 1_000_000).to_string(),
-        7 if word.contains('T') => time_us(word).to_string(),
+        0 | 7 if word.contains('T') => time_us(word).to_string(),
         _ => word.to_owned(),
     });
     words.collect::<Vec<_>>().join(" ")

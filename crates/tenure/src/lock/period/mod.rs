@@ -78,6 +78,11 @@ impl Period {
     /// hour, even if the clocks of some hosts are ahead. With several servers, the median of their
     /// clocks counts. The last run is remembered until the end of the next period, and for at
     /// least a week.
+    ///
+    /// Calls within a minute of a run's start, or a sixteenth of the length if that is less, are for
+    /// the same tick of their schedulers. So a call just after a boundary belongs to a run that
+    /// began just before it, and one with another length or with a schedule fails with
+    /// [`AcquireError::OtherInterval`](crate::error::AcquireError::OtherInterval).
     #[must_use]
     pub const fn every(length: Duration) -> Self {
         Self::new(Which::Every(length))
@@ -117,7 +122,9 @@ impl Period {
     /// The run still needs the lock, and its result replaces the earlier one. Under the same
     /// schedule, it counts as a further attempt. Another cron expression in the job's time zone
     /// replaces the job's schedule, and attempts restart at 1. A call from another zone follows the
-    /// recorded schedule and does not change it.
+    /// recorded schedule and does not change it. If the last run lies more than a period ahead of
+    /// the server's clock, the forced run is recorded for the current period, and the job is due
+    /// again in the next.
     ///
     /// ```
     /// let again = tenure::job::Period::named("release 7").force();
@@ -303,6 +310,16 @@ impl Period {
         let ran = self.interval_of(number)?;
         let is_ahead = ran.begins_us > self.interval_at(wall_us)?.ends_us;
         is_ahead.then(|| Duration::from_micros(ran.ends_us.saturating_sub(wall_us)))
+    }
+
+    pub(super) const fn has_fixed_length(&self) -> bool {
+        matches!(self.which, Which::Every(_))
+    }
+
+    /// The length of the period of this moment; `None` for a named period.
+    pub(super) fn length_at(&self, wall_us: u64) -> Option<Duration> {
+        let Interval { begins_us, ends_us, .. } = self.interval_at(wall_us)?;
+        Some(Duration::from_micros(ends_us.saturating_sub(begins_us)))
     }
 
     /// How much of its period is left at this moment; `None` for a named period.

@@ -31,13 +31,13 @@ pub(super) fn due(world: &World, lock: &Lock, period: &Period) -> PeriodRun {
 
 /// Runs the job with success.
 #[track_caller]
-fn run(world: &World, lock: &Lock, period: &Period) {
+pub(super) fn run(world: &World, lock: &Lock, period: &Period) {
     world.finish(due(world, lock, period).succeed()).unwrap();
     world.advance(ms(1));
 }
 
 #[track_caller]
-fn assert_done(world: &World, lock: &Lock, period: &Period) {
+pub(super) fn assert_done(world: &World, lock: &Lock, period: &Period) {
     let once = world.finish(lock.once(period));
     assert!(matches!(once, Ok(Once::Done(_))), "{once:?}");
 }

@@ -5,6 +5,7 @@ mod call_order;
 mod downgrades;
 mod dropped;
 mod elections;
+mod job_ticks;
 mod jobs;
 mod next_run;
 mod options;
