@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"example.com/tenure/internal/clock"
@@ -33,6 +34,9 @@ type Guard struct {
 	result  error
 	commits commitOrder
 	running runningCommits
+	// isWatched is set once the holder has asked for the end of the lease, or was told of it. A job's work that returns
+	// after a loss may then have stopped early.
+	isWatched atomic.Bool
 
 	mu    sync.Mutex
 	timer *time.Timer

@@ -85,6 +85,7 @@ func (l leases) check(operation string) error {
 func (l leases) refusal() error {
 	for _, g := range l {
 		if loss := g.Err(); loss != nil {
+			g.isWatched.Store(true)
 			return fmt.Errorf("%w; %w", loss, ErrRefused)
 		}
 	}

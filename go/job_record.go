@@ -3,6 +3,7 @@ package tenure
 // The run of a job, from the record of its start to that of its result.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,6 +31,7 @@ func (r *startedRun) run(ctx context.Context, work func(context.Context, *JobRun
 	lock := r.guard.lock
 	hasSucceeded := false
 	r.guard.setWorking(true)
+	var seenLoss error
 	defer func() {
 		recorded := r.finish(hasSucceeded)
 		// Ignore the error: only the holder can write the record, so a loss after it is harmless.
@@ -37,15 +39,20 @@ func (r *startedRun) run(ctx context.Context, work func(context.Context, *JobRun
 		if errors.Is(recorded, ErrUnavailable) {
 			err = &runError{lock: lock, ofLock: recorded, ofWork: err}
 		} else {
-			err = resultOfRun(lock, err, recorded)
+			err = resultOfRun(lock, err, cmp.Or(recorded, seenLoss))
 		}
 	}()
 	run := &JobRun{Scheduled: r.periods.Scheduled(r.start.Period), Attempt: int(r.start.Attempt), guard: r.guard}
-	err = work(bind(ctx, r.guard), run)
-	if err == nil {
-		err = r.guard.awaitCommits()
+	err = work(watchedContext{bind(ctx, r.guard), r.guard}, run)
+	if err != nil {
+		return err
 	}
-	hasSucceeded = err == nil
+	// Work that watches its lease may have stopped at the loss. Any other work has finished, and must not run again.
+	if r.guard.isWatched.Load() {
+		seenLoss = r.guard.Err()
+	}
+	err = r.guard.awaitCommits()
+	hasSucceeded = err == nil && seenLoss == nil
 	return err
 }
 

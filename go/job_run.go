@@ -2,6 +2,7 @@ package tenure
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -21,17 +22,17 @@ type JobRun struct {
 
 // Context ends when the lease does, and not with the context of [Lock.Once], whose values it has. Use it for work that
 // should finish at a shutdown. See [Guard.Context].
-func (r *JobRun) Context() context.Context { return r.guard.Context() }
+func (r *JobRun) Context() context.Context { return watchedContext{r.guard.Context(), r.guard} }
 
 // FencingToken is [Guard.FencingToken] for the run's lease.
 func (r *JobRun) FencingToken() int64 { return r.guard.FencingToken() }
 
 // Err is [Guard.Err] for the run's lease.
-func (r *JobRun) Err() error { return r.guard.Err() }
+func (r *JobRun) Err() error { return r.telling(r.guard.Err()) }
 
 // Extend is [Guard.Extend] for the run's lease.
 func (r *JobRun) Extend(ctx context.Context, ttl time.Duration) error {
-	return r.guard.Extend(ctx, ttl)
+	return r.telling(r.guard.Extend(ctx, ttl))
 }
 
 // Data is [Guard.Data] for the run's lease.
@@ -50,4 +51,37 @@ func (r *JobRun) Commit(ctx context.Context, rdb redis.UniversalClient, queue fu
 // Fence is [Guard.Fence] for the run's lease.
 func (r *JobRun) Fence(ctx context.Context, tx any, dialect Dialect) error {
 	return r.guard.Fence(ctx, tx, dialect)
+}
+
+// telling returns an error for the work, and notes if that tells it of a loss.
+func (r *JobRun) telling(err error) error {
+	if errors.Is(err, ErrLost) {
+		r.guard.isWatched.Store(true)
+	}
+	return err
+}
+
+// watchedContext is a context of a job's work. It notes when the work asks whether it has ended.
+type watchedContext struct {
+	context.Context
+	guard *Guard
+}
+
+func (c watchedContext) Done() <-chan struct{} {
+	c.guard.isWatched.Store(true)
+	return c.Context.Done()
+}
+
+func (c watchedContext) Err() error {
+	c.guard.isWatched.Store(true)
+	return c.Context.Err()
+}
+
+func (c watchedContext) Value(key any) any {
+	value := c.Context.Value(key)
+	// In Go 1.24, context.Cause asks only for the value that is the cancellable context itself.
+	if inner, isContext := value.(context.Context); isContext && inner.Done() == c.Context.Done() {
+		c.guard.isWatched.Store(true)
+	}
+	return value
 }

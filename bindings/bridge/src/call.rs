@@ -47,6 +47,17 @@ impl<T> Call<T> {
         Call { work: Mutex::new(work), engine: Arc::clone(&self.engine) }
     }
 
+    /// The same call, which shows its failure to this function first.
+    #[must_use]
+    pub fn inspect_failure(self, inspect: impl FnOnce(&Failure) + Send + 'static) -> Self
+    where
+        T: 'static,
+    {
+        let work = locked(&self.work).take();
+        let work = work.map(|work| -> Work<T> { Box::pin(work.inspect_err(inspect)) });
+        Self { work: Mutex::new(work), engine: Arc::clone(&self.engine) }
+    }
+
     pub fn poll(&self, waker: &Waker) -> Poll<Result<T, Failure>> {
         if self.engine.is_inherited() {
             return Poll::Ready(Err(Failure::closed("this call belongs to the parent process")));

@@ -22,6 +22,7 @@ export abstract class Holder {
    * derived from this one may lag.
    */
   get signal(): AbortSignal {
+    this.#lease.isWatched = true;
     return this.#lease.signal;
   }
 
@@ -40,6 +41,7 @@ export abstract class Holder {
    * then on.
    */
   validFor(): number | null {
+    this.#lease.isWatched = true;
     return this.#lease.loss() ? null : this.#lease.held.validFor();
   }
 

@@ -69,14 +69,15 @@ export class Job {
 
   /**
    * Runs `work` under the lock if the job is due, and records its result. An error of the work is a
-   * failure, and is thrown again. A loss aborts `run.signal`; the work is still awaited, and must
-   * throw if it stops early, since a return counts as a success.
+   * failure, and is thrown again. A loss aborts `run.signal`, and the work is still awaited. If it
+   * has used `signal` or `validFor`, or was told of the loss, its return is then a failure too.
    *
    * `signal` and `Client.close` end only the wait, which uses up no attempt. After `signal`, the call
    * rejects with its reason. After `close`, the outcome is `running`.
    * @throws {TenureError} `unavailable` if the servers did not answer within `wait`, or have not
-   * confirmed the result; `lost` if the lock was gone before the result was recorded; `invalid` if
-   * the last run had another schedule; `closed` if the client was closed before the call.
+   * confirmed the result; `lost` after such a failure, or if the lock was gone before the result was
+   * recorded; `invalid` if the last run had another schedule, has just begun in another interval, or
+   * lies in the future; `closed` if the client was closed before the call.
    */
   async run<T>(
     work: (run: JobRun) => T,
@@ -119,7 +120,13 @@ export async function doRun<T>(
   try {
     value = await work(new JobRun(lease, key, started));
     refuseLazy(value);
+    // Work that watches its lease may have stopped at a loss. Any other work has finished, and must
+    // not run again.
+    const seenLoss = lease.isWatched || lease.hasReportedLoss ? lease.loss() : undefined;
     await lease.commits.settle();
+    if (seenLoss) {
+      throw seenLoss;
+    }
   } catch (error) {
     const loss = lease.loss();
     // The work's error says more than a failure to record it.

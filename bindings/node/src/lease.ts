@@ -32,6 +32,8 @@ export class Lease {
    * again.
    */
   hasReportedLoss = false;
+  /** Whether the holder has asked for the signal or the validity, by which it can notice a loss. */
+  isWatched = false;
   readonly #onEnd: (lease: Lease) => void;
   /** False once the holder has released or detached the lease. */
   #isOpen = true;

@@ -82,8 +82,7 @@ export class ScheduledJob {
   readonly #enclosingRun = new AsyncLocalStorage<JobRun>();
 
   /**
-   * Checks the options, and sends nothing. A return of `work` is recorded as a success, and its error
-   * as a failure. A loss aborts `run.signal`; the work must then throw if it stops early.
+   * Checks the options, and sends nothing. The result of `work` is recorded as by `Job.run`.
    * @throws {TenureError} `invalid` for a lock that is not exclusive, a bad expression, zone or
    * time, or an option that does not apply.
    */
@@ -152,9 +151,10 @@ export class ScheduledJob {
     let hasReportedLoss = false;
     const work = async (run: JobRun): Promise<unknown> => {
       // Report a loss at once, since work that hangs would otherwise end the loop in silence.
-      const ignoreLoss = onAbort(run.signal, () => {
+      // Use the lease, since `run.signal` would count as a sign that the work watches it.
+      const ignoreLoss = onAbort(started.lease.signal, () => {
         hasReportedLoss = true;
-        void this.#report(run.signal.reason);
+        void this.#report(started.lease.loss());
       });
       this.#running = run;
       try {

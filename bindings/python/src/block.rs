@@ -33,7 +33,7 @@ impl Block {
     /// Begins a `with` block that needs the lock. Losing the lease does not interrupt the block.
     fn __enter__(slf: Bound<'_, Self>) -> PyResult<Bound<'_, Self>> {
         let held = held_of(slf.as_any())?;
-        let Held { hold, blocks } = held.get();
+        let Held { hold, blocks, .. } = held.get();
         // Mark the work before the check, or a close could release the lock between the two.
         hold.begin_blocking_work();
         hold.ensure_held().inspect_err(|_| hold.abandon()).map_err(Raised::from)?;
@@ -121,7 +121,7 @@ impl Scope {
 
 impl Drop for Scope {
     fn drop(&mut self) {
-        let Held { hold, blocks } = self.held.get();
+        let Held { hold, blocks, .. } = self.held.get();
         if self.block.is_none_or(|block| locked(blocks).forget(block)) {
             hold.abandon();
         }

@@ -3,7 +3,7 @@
 use pyo3::prelude::*;
 use tenure_bridge::{self as bridge, Words};
 
-use crate::{call::Call, convert::Result};
+use crate::{call::Call, convert::Result, watched::Watched};
 
 #[pyclass(frozen, module = "tenure._native")]
 pub(crate) struct RedisCall(pub(crate) bridge::RedisCall);
@@ -32,19 +32,22 @@ impl RedisCall {
 }
 
 #[pyclass(frozen, module = "tenure._native")]
-pub(crate) struct SqlFence(pub(crate) bridge::SqlFence);
+pub(crate) struct SqlFence {
+    pub(crate) fence: bridge::SqlFence,
+    pub(crate) watched: Watched,
+}
 
 #[pymethods]
 impl SqlFence {
     fn statement(&self) -> Option<String> {
-        self.0.statement()
+        self.fence.statement()
     }
 
     fn answered(&self, first_value: Option<i64>) -> Result<()> {
-        Ok(self.0.answered(first_value)?)
+        Ok(self.watched.telling(self.fence.answered(first_value))?)
     }
 
     fn failed(&self, message: &str) -> Result<bool> {
-        Ok(self.0.failed(message)?)
+        Ok(self.watched.telling(self.fence.failed(message))?)
     }
 }

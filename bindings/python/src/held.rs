@@ -8,17 +8,19 @@ use tenure_bridge::{self as bridge, Ending, Words, locked};
 
 use crate::{
     call::Call, convert::Result, guarded::SqlFence, host::HOST, nesting::Blocks, terms::duration,
+    watched::Watched,
 };
 
 #[pyclass(frozen, module = "tenure._native")]
 pub(crate) struct Held {
     pub(crate) hold: bridge::Held,
     pub(crate) blocks: Mutex<Blocks>,
+    watched: Watched,
 }
 
 impl From<bridge::Held> for Held {
     fn from(hold: bridge::Held) -> Self {
-        Self { hold, blocks: Mutex::default() }
+        Self { hold, blocks: Mutex::default(), watched: Watched::default() }
     }
 }
 
@@ -54,12 +56,20 @@ impl Held {
         locked(&self.blocks).leave_nested(block)
     }
 
+    fn note_watcher(&self) {
+        self.watched.set();
+    }
+
+    fn is_watched(&self) -> bool {
+        self.watched.is_set()
+    }
+
     fn valid_for(&self) -> Option<f64> {
         self.hold.valid_for().map(|left| left.as_secs_f64())
     }
 
     fn ensure_held(&self) -> Result<()> {
-        Ok(self.hold.ensure_held()?)
+        Ok(self.watched.telling(self.hold.ensure_held())?)
     }
 
     fn lost(&self) -> Result<Call> {
@@ -67,11 +77,11 @@ impl Held {
     }
 
     fn extend(&self, ttl: f64) -> Result<Call> {
-        Ok(self.hold.extend(duration("ttl", ttl)?)?.into())
+        Ok(self.watched.telling_later(self.hold.extend(duration("ttl", ttl)?))?.into())
     }
 
     fn revalidate(&self) -> Result<Call> {
-        Ok(self.hold.revalidate()?.into())
+        Ok(self.watched.telling_later(self.hold.revalidate())?.into())
     }
 
     fn release(&self) -> Result<Option<Call>> {
@@ -111,27 +121,28 @@ impl Held {
     }
 
     fn read(&self, command: Words) -> Result<Call> {
-        Ok(Call(self.hold.read(command)?.converted()))
+        Ok(Call(self.watched.telling_later(self.hold.read(command))?.converted()))
     }
 
     fn commit(&self, commands: Vec<Words>) -> Result<Call> {
-        Ok(Call(self.hold.commit(commands)?.converted()))
+        Ok(Call(self.watched.telling_later(self.hold.commit(commands))?.converted()))
     }
 
     fn read_data(&self, command: Words) -> Result<Call> {
-        Ok(Call(self.hold.read_data(command)?.converted()))
+        Ok(Call(self.watched.telling_later(self.hold.read_data(command))?.converted()))
     }
 
     fn read_all_data(&self, commands: Vec<Words>) -> Result<Call> {
-        Ok(Call(self.hold.read_all_data(commands)?.converted()))
+        Ok(Call(self.watched.telling_later(self.hold.read_all_data(commands))?.converted()))
     }
 
     fn commit_data(&self, commands: Vec<Words>) -> Result<Call> {
-        Ok(Call(self.hold.commit_data(commands)?.converted()))
+        Ok(Call(self.watched.telling_later(self.hold.commit_data(commands))?.converted()))
     }
 
     fn fence(&self, dialect: &str) -> Result<SqlFence> {
-        Ok(SqlFence(self.hold.fence(dialect)?))
+        let fence = self.watched.telling(self.hold.fence(dialect))?;
+        Ok(SqlFence { fence, watched: self.watched.clone() })
     }
 }
 

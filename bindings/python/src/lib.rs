@@ -17,6 +17,7 @@ mod results;
 mod service;
 mod settings;
 mod terms;
+mod watched;
 
 use std::sync::{Arc, LazyLock};
 

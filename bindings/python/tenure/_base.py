@@ -7,7 +7,7 @@ from contextvars import ContextVar
 from datetime import datetime, timezone
 from typing import TYPE_CHECKING, Any, Generic, Literal, NoReturn, TypeVar, cast
 
-from . import _arguments, _native
+from . import _arguments, _native, _signals
 from ._arguments import Key
 from ._codec import DEFAULT, Codec
 from ._errors import Busy, Error, Lost, Unavailable
@@ -93,6 +93,7 @@ class Hold:
         Without a renewal, the loss is reported earlier, by 2 % of the TTL or 50 ms, whichever is
         more. ``extend`` fails from then on.
         """
+        self._held.note_watcher()
         return self._held.valid_for()
 
     def ensure_held(self) -> None:
@@ -228,9 +229,14 @@ class RunHold(LockHold):
         return self._held.fail(code)
 
     def _leave(self, error: BaseException | None) -> _native.Call[None] | None:
-        # Send the result even if the lease has expired by the local clock, since the servers may
-        # still accept it.
-        return self._held.release() if _is_success(error) else self._held.fail(None)
+        if not _is_success(error):
+            return self._held.fail(None)
+        # Work that watches its lease may have stopped at a loss, so it ends as under a plain lock.
+        if self._held.is_watched():
+            return super()._leave(error)
+        # Any other work has finished. Send the result even if the lease has expired by the local
+        # clock, since the servers may still accept it.
+        return self._held.release()
 
     def _judge(self, failure: Error, error: BaseException | None) -> None:
         # After a successful block, raise even `Unavailable`. The engine does not resend an
@@ -241,7 +247,9 @@ class RunHold(LockHold):
 
 
 def _is_success(error: BaseException | None) -> bool:
-    return error is None or (isinstance(error, SystemExit) and error.code in (None, 0))
+    if isinstance(error, SystemExit):
+        return error.code in (None, 0) and not _signals.is_from_handler(error)
+    return error is None
 
 
 def name_key(busy: Busy, keys: dict[Key, bytes]) -> None:

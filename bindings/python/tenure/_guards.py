@@ -98,6 +98,7 @@ class _Block(_base.Hold, _native.Block):
     def lost(self, timeout: Seconds | None = None) -> Lost | None:
         """Waits until the lease is lost, and returns the error; ``None`` after ``timeout``."""
         longest = _arguments.limit("timeout", timeout)
+        self._held.note_watcher()
         try:
             wait(self._held.lost(), longest)
         except Lost as loss:
@@ -232,8 +233,12 @@ class Run(_Block, _base.RunHold):
     """A job that this client must run.
 
     A ``with`` statement records that the job succeeded, or that it failed if the block raises
-    an error other than that of ``sys.exit(0)``. The methods that record a result raise `Lost` if
-    the lock was lost, and `Unavailable` if it is unknown whether the result was recorded.
+    an error other than that of its own ``sys.exit(0)``. The exit of a signal handler is a failure.
+    If the lease has ended, and the work has called `lost` or `valid_for` or has caught `Lost`, the
+    statement records no success and raises `Lost`.
+
+    The methods that record a result raise `Lost` if the lock was lost, and `Unavailable` if it is
+    unknown whether the result was recorded.
     """
 
     __module__ = "tenure"

@@ -9,7 +9,7 @@ import threading
 from collections.abc import Callable
 from typing import Any
 
-from . import _arguments, _schedule, _wait
+from . import _arguments, _schedule, _signals, _wait
 from ._arguments import Seconds
 from ._errors import Closed
 from ._guards import Run
@@ -23,9 +23,9 @@ _NEEDS_ASYNCIO = "work: an async function needs a tenure.asyncio.ScheduledJob"
 class ScheduledJob:
     """Runs ``work`` at each scheduled time, on one of the instances that have started this job.
 
-    The work gets the `Run`, in a thread of this job. Its return is recorded as a success, and its
-    exception as a failure. That exception, and any error of the lock, goes to the logger
-    ``tenure``, and the job goes on until `stop`, or until its client is closed.
+    The work gets the `Run`, in a thread of this job. Its result is recorded as by ``with run:``.
+    Its exception, and any error of the lock, goes to the logger ``tenure``, and the job goes on
+    until `stop`, or until its client is closed.
 
     Example::
 
@@ -114,6 +114,7 @@ class ScheduledJob:
                 _check_result(self._work(run))
         except BaseException as error:
             self._schedule.report_run_error(run, error)
+            _signals.pass_to_main_greenlet(error)
 
 
 def _check_result(result: object) -> None:
@@ -158,6 +159,9 @@ class _Loop:
             except Exception as error:
                 self.job._schedule.report_lock_error(error)
                 self.stopping.wait(_schedule.PAUSE)
+            except BaseException as error:
+                if not _signals.pass_to_main_greenlet(error):
+                    raise
         return None
 
 

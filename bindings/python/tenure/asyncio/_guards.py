@@ -128,6 +128,7 @@ class _Block(_base.Hold, _native.AsyncBlock):
 
     async def lost(self) -> Lost:
         """Waits until the lease is lost, and returns the error."""
+        self._held.note_watcher()
         while True:
             try:
                 await wait(self._held.lost())
@@ -349,8 +350,7 @@ class SetGuard(_Releasable, _base.SetHold):
 class Run(_Block, _base.RunHold):
     """A job that this client must run.
 
-    ``async with`` records that the job succeeded, or that it failed if the block raises
-    an error other than that of ``sys.exit(0)``. The methods that record a result raise
+    ``async with`` records its result as for a `tenure.Run`. The methods that record a result raise
     `tenure.Lost` if the lock was lost, and `tenure.Unavailable` if it is unknown whether the
     result was recorded.
     """
