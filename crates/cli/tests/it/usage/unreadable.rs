@@ -6,7 +6,7 @@ use std::{
     process::Command,
 };
 
-use tenure_testkit::cli::{acquired, key, shared};
+use tenure_testkit::cli::{acquired, assert_has, key, shared};
 use tenure_testkit::{Ran, Server, ServerKind, TempDir, Tool};
 
 use crate::TENURE;
@@ -55,11 +55,10 @@ fn a_call_that_needs_no_prefix_from_an_unreadable_file_runs_with_a_warning() {
     let token = acquired(&servers, &key);
     works(&format!("extend --ttl 9 {key}"), &[("TENURE_TOKEN", &token)]);
     works(&format!("release {key}"), &[("TENURE_TOKEN", &token)]);
-    // The result of these two depends on the host, but they get as far as the warning.
-    for line in ["doctor", "status --local k"] {
-        let home = TempDir::new();
-        call(&servers, line, &[("HOME", home.path().to_str().unwrap())]).mentions(&WARNING);
-    }
+    call(&servers, "doctor", &[]).mentions(&WARNING);
+    // The missing program ends this call before it creates a store in a real home directory.
+    let local = call(&servers, "once --local --every 1d k ./missing", &[]).code(127);
+    assert_has(&local.stderr, &WARNING);
 }
 
 #[test]
