@@ -16,7 +16,7 @@ fn fuzz_tokens() {
             assert_eq!(token.as_bytes(), input, "it is kept as it is");
             assert!(matches!(holder, Holder::Tenure(_)), "a token of ours is known as such");
         }
-        assert!(holder.to_string().chars().all(Shown::is_plain));
+        assert!(holder.with_value().chars().all(Shown::is_plain));
     });
 }
 

@@ -39,6 +39,7 @@ fn another_holder_is_named_and_left_alone() {
     let key = key();
     let running = start_obedient(&["--ttl", "10m", &key]);
     shared().cmd(&["SET", &key, "somebody", "PX", "600000"]);
-    running.wait().code(70).stdout("ready\nTERM\n").mentions(&["lost the lock", &key, "somebody"]);
+    let ran = running.wait().code(70).stdout("ready\nTERM\n");
+    ran.mentions(&["lost the lock", &key, "another library's value of 8 bytes"]);
     assert!(!is_free(shared(), &key));
 }

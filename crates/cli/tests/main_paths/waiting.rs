@@ -38,7 +38,10 @@ fn verbose_names_the_holder_while_waiting() {
     let run = Tenure::to("run").server(shared()).args(["--verbose", &key]).sh("echo ran");
     let running = run.start();
     let message = running.first_words();
-    assert!(message.contains("waiting for the lock") && message.contains("somebody"), "{message}");
+    assert!(
+        message.contains("waiting for the lock") && message.contains("of 8 bytes"),
+        "{message}"
+    );
     shared().cmd(&["DEL", &key]);
     let ran = running.wait().code(0).stdout("ran\n");
     let lines: Vec<_> = ran.stderr.lines().collect();

@@ -11,9 +11,9 @@ fn a_wait_that_timed_out_is_busy_and_the_command_never_starts() {
     let key = key();
     shared().cmd(&["SET", &key, "somebody", "PX", "60000"]);
     let run = Tenure::to("run").server(shared()).args(["--wait", "0.5", &key]).sh("echo ran");
-    run.run().code(75).stdout("").mentions(&["held by", "somebody", "after a wait of ", "s"]);
+    run.run().code(75).stdout("").mentions(&["held by", "of 8 bytes", "after a wait of ", "s"]);
     let acquire = Tenure::to("acquire").server(shared()).args(["--ttl", "9", "-w", "0.3", &key]);
-    acquire.run().code(75).stdout("").mentions(&["held by", "somebody"]);
+    acquire.run().code(75).stdout("").mentions(&["held by", "of 8 bytes"]);
 }
 
 #[test]

@@ -29,15 +29,17 @@ fn labels_and_values_cannot_control_a_terminal() {
     let token = format!("00112233445566778899aabbccddeeff@{label}");
     for value in [&token, "\u{1b}[2J\r\nfree\u{202e}\u{200b}"] {
         shared().cmd(&["SET", &key, value, "PX", "60000"]);
-        for run in [
-            to("status").args([&key]),
-            to("status").args(["--json", &key]),
-            to("run").args(["-n", &key, "true"]),
-            to("release").args([&key]),
+        // Errors show a label, but only the length of a foreign value.
+        let in_errors = if value == token { "free" } else { "of 16 bytes" };
+        for (run, shown) in [
+            (to("status").args([&key]), "free"),
+            (to("status").args(["--json", &key]), "free"),
+            (to("run").args(["-n", &key, "true"]), in_errors),
+            (to("release").args([&key]), in_errors),
         ] {
             let ran = run.run();
             assert_plain(&ran);
-            assert!((ran.stdout + &ran.stderr).contains("free"));
+            assert!((ran.stdout + &ran.stderr).contains(shown));
         }
     }
     // JSON shows the exact label.

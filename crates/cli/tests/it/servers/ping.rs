@@ -63,7 +63,7 @@ fn ping_uses_a_key_that_the_user_may_use() {
     ping(&url).args([&key]).run().code(0).silent();
     assert!(is_free(&server, &key));
     server.cmd(&["SET", &key, "somebody", "PX", "60000"]);
-    ping(&url).args([&key]).run().code(75).stdout("").mentions(&[&key, "held by", "somebody"]);
+    ping(&url).args([&key]).run().code(75).stdout("").mentions(&[&key, "held by", "of 8 bytes"]);
     assert_eq!(server.cmd(&["GET", &key]), Value::Bulk(b"somebody".to_vec()));
 }
 
