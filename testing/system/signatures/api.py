@@ -4,7 +4,16 @@
 Arguments have the widest type that the release accepts, and are passed by position and by name.
 """
 
-from collections.abc import AsyncIterator, Callable, Coroutine, Iterable, Iterator, Sequence
+from collections.abc import (
+    AsyncIterator,
+    Callable,
+    Coroutine,
+    Iterable,
+    Iterator,
+    Mapping,
+    Sequence,
+)
+from contextlib import AbstractAsyncContextManager, AbstractContextManager
 from datetime import datetime, timedelta
 from os import PathLike
 from typing import Any, Literal
@@ -16,6 +25,8 @@ import tenure.asyncio as aio
 
 Key = str | bytes
 Seconds = float | timedelta
+Login = tuple[str] | tuple[str, str] | tuple[str, str, float | timedelta]
+Why = Literal["expired", "paused", "gone", "taken", "max_hold", "released", "stopped"]
 
 
 def use_modules() -> None:
@@ -503,3 +514,97 @@ async def use_aio_scheduled_job(
 
 async def use_aio_batcher(batcher: aio.Batcher[str, int, bool]) -> None:
     assert_type(await batcher.submit("key", "order", 1), bool)
+
+
+def use_aliases(
+    key: tenure.Key,
+    task_key: tenure.TaskKey,
+    seconds: tenure.Seconds,
+    reason: tenure.LossReason,
+    credentials: tenure.Credentials,
+    hook: tenure.MetricsHook,
+) -> None:
+    assert_type(key, str | bytes)
+    assert_type(task_key, str | bytes | Callable[..., str | bytes])
+    assert_type(seconds, float | timedelta)
+    assert_type(reason, Why)
+    assert_type(credentials, Login)
+    assert_type(hook, Callable[[str, float, Mapping[str, str]], object])
+
+
+def use_details_of_errors(busy: tenure.Busy, lost: tenure.Lost) -> None:
+    assert_type(busy.key, str | bytes | None)
+    assert_type(busy.holder, str | None)
+    assert_type(lost.why, Why)
+
+
+def use_logins_and_default_waits(
+    given: object,
+    text: str | None,
+    wait: float | timedelta | None,
+    path: str | PathLike[str] | None,
+    credentials: Callable[[], Login] | None,
+    replace: Mapping[str, object] | None,
+    replicas: int | None,
+) -> None:
+    for kind in (tenure.Client, aio.Client):
+        kind("a", username=text, password=text, credentials=credentials, replicas=replicas)
+        client = kind("a", sentinel_username=text, sentinel_password=text, wait=wait, class_=text)
+        client.lock("a", wait=wait)
+        client.lock_all(["a"], wait=wait)
+        client.semaphore("a", 2, wait=wait)
+        client.rw_lock("a", wait=wait)
+        client.election("a", wait=wait)
+        kind.from_redis(redis=given, username=text, password=text, password_file=path, prefix=b"a")
+        kind.from_redis(given, credentials=credentials, replace=replace, replicas=replicas)
+    assert_type(tenure.Client.from_redis(given, wait=wait).ping(), list[tenure.Server])
+    assert_type(aio.Client.from_redis(given, wait=wait), aio.Client)
+
+
+def use_guarded_calls(
+    guard: tenure.Guard | tenure.SetGuard | tenure.Run,
+    given: object,
+    dialect: str | None,
+    commands: Iterable[Sequence[object]],
+) -> None:
+    assert_type(guard.read(given, given, given), Any)
+    assert_type(guard.commit(given), AbstractContextManager[Any, None])
+    assert_type(guard.fence(given, given, dialect=dialect), None)
+    guard.data.commit(commands)
+    guard.data.read_all(commands, decode=None)
+
+
+async def use_aio_guarded_calls(
+    guard: aio.Guard | aio.SetGuard | aio.Run,
+    given: object,
+    dialect: str | None,
+    commands: Iterable[Sequence[object]],
+) -> None:
+    await assert_type(guard.read(given, given, given), Coroutine[Any, Any, Any])
+    assert_type(guard.commit(given), AbstractAsyncContextManager[Any, None])
+    await assert_type(guard.fence(given, given, dialect=dialect), Coroutine[Any, Any, None])
+    await assert_type(guard.data.commit(commands), Coroutine[Any, Any, None])
+    await guard.data.read_all(commands, decode=None)
+
+
+def use_skipping(client: tenure.Client, flag: bool, work: Callable[[int], str]) -> None:
+    assert_type(client.locked("a", skip_if_busy=flag)(work)(1), str | None)
+    assert_type(client.locked("a", skip_if_busy=False)(work)(1), str)
+
+
+async def use_aio_skipping(
+    client: aio.Client, flag: bool, work: Callable[[int], Coroutine[Any, Any, str]]
+) -> None:
+    assert_type(await client.locked("a", skip_if_busy=flag)(work)(1), str | None)
+    assert_type(await client.locked("a", without_cancellation=flag)(work)(1), str)
+    assert_type(await client.ping(), list[tenure.Server])
+    await client.aclose()
+
+
+def use_without_cancellation(
+    lock: aio.Lock, guard: aio.Guard, set_guard: aio.SetGuard, run: aio.Run
+) -> aio.Acquiring[aio.Guard]:
+    assert_type(guard.without_cancellation(), aio.Guard)
+    assert_type(set_guard.without_cancellation(), aio.SetGuard)
+    assert_type(run.without_cancellation(), aio.Run)
+    return lock.acquire().without_cancellation()
