@@ -37,9 +37,10 @@ impl Admission {
             // These commands take no permit. A job's record must be sent even if its caller is
             // cancelled, and records need no limit, since each requires a lease.
             Command::Close { .. } | Command::WriteRecord { .. } => None,
-            Command::Acquire { .. } | Command::Sleep { .. } | Command::Task(_) => {
-                Some(&self.not_begun)
-            }
+            Command::Acquire { .. }
+            | Command::Sleep { .. }
+            | Command::SleepForRelease { .. }
+            | Command::Task(_) => Some(&self.not_begun),
             _ if command.request_key().is_some() => Some(&self.not_begun),
             _ => Some(&self.not_answered),
         };

@@ -72,6 +72,8 @@ pub(crate) enum Command {
     Close { request: CloseRequest, reply: oneshot::Sender<usize> },
     /// Reply at the time `until`. Handles have no timers, since they run on any executor.
     Sleep { until: Timestamp, reply: oneshot::Sender<()> },
+    /// Like `Sleep`, for a caller that waits for a release. So a close does not end it.
+    SleepForRelease { until: Timestamp, reply: oneshot::Sender<()> },
     /// Reply once all requested releases have been written to their connections.
     Flush { reply: oneshot::Sender<()> },
     /// Make all nodes fail with this fault, or work again with `None`.

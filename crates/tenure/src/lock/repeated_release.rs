@@ -35,7 +35,7 @@ impl Lease {
         loop {
             let end = clock::now() + MAX_WAIT;
             let until = release.unconfirmed().map_or(end, |first| first.expiry.min(end));
-            let pause = self.engine().ask(|reply| Command::Sleep { until, reply });
+            let pause = self.engine().ask(|reply| Command::SleepForRelease { until, reply });
             let Ok(slept) = unless(pause, release.settled()).await else { return Ok(()) };
             match release.unconfirmed() {
                 Some(first) if clock::now() >= first.expiry => return Ok(()),

@@ -130,7 +130,10 @@ impl<P: Protocol> Closing<P> {
                 self.forget(lease);
                 self.run_loop.handle(command, permit);
             }
-            Command::WriteRecord { .. } | Command::WithdrawStart { .. } | Command::Flush { .. } => {
+            Command::WriteRecord { .. }
+            | Command::WithdrawStart { .. }
+            | Command::SleepForRelease { .. }
+            | Command::Flush { .. } => {
                 self.run_loop.handle(command, permit);
             }
             Command::Close { request, reply } if request.held == HeldLeases::ReleaseAll => {

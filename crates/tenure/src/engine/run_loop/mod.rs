@@ -5,7 +5,7 @@
 
 mod closing;
 
-use std::{io, pin::pin, rc::Rc, sync::Arc, time::Duration};
+use std::{future::pending, io, pin::pin, rc::Rc, sync::Arc, time::Duration};
 
 use tenure_core::{Recorded, Timestamp};
 use tokio::sync::{oneshot, watch};
@@ -177,7 +177,10 @@ impl<P: Protocol> RunLoop<P> {
                     }
                 });
             }
-            Command::Sleep { until, reply } => self.sleep(until, reply),
+            Command::Sleep { until, reply } => {
+                self.sleep(until, reply, self.reaches(Phase::Closing));
+            }
+            Command::SleepForRelease { until, reply } => self.sleep(until, reply, pending()),
             Command::Flush { reply } => {
                 let this = Rc::clone(self);
                 self.answer(reply, permit, async move { this.flush(|| this.is_written()).await });
@@ -344,15 +347,20 @@ impl<P: Protocol> RunLoop<P> {
         }
     }
 
-    fn sleep(&self, until: Timestamp, mut reply: oneshot::Sender<()>) {
+    /// Replies at the time `until`, unless `interruption` comes first.
+    fn sleep(
+        &self,
+        until: Timestamp,
+        mut reply: oneshot::Sender<()>,
+        interruption: impl Future<Output = ()> + 'static,
+    ) {
         let sleep = self.context().timers.sleep_until(until);
-        let closing = self.reaches(Phase::Closing);
         task::spawn(async move {
             tokio::select! {
                 biased;
                 // A caller that has stopped waiting leaves no timer behind.
                 () = reply.closed() => {}
-                () = closing => return,
+                () = interruption => return,
                 () = sleep => {}
             }
             _ = reply.send(());

@@ -326,3 +326,17 @@ fn the_exit_of_a_binding_releases_running_work_even_after_a_close() {
         assert!(world.now() < began + ms(50) && !server.exists("k"));
     }
 }
+
+#[test]
+fn a_close_on_the_thread_of_the_work_does_not_wait_for_it() {
+    let world = World::new();
+    let server = world.server();
+    let alice = world.client("alice", &server.url());
+    let guard = world.finish(alice.lock("k").ttl(LONG).acquire()).unwrap();
+    let _running = guard.lease().begin_work().on_this_thread();
+
+    let began = world.now();
+    world.finish(alice.shutdown()).unwrap();
+
+    assert!(world.now() < began + ms(10) && server.exists("k"));
+}

@@ -131,3 +131,21 @@ fn a_repeated_end_of_a_job_never_claims_a_result_that_is_not_recorded() {
     assert_eq!(again(&world, &lease), Err(ErrorKind::Lost));
     assert!(!server.exists("k"));
 }
+
+/// Python ends a block like this after a close, and its process may end next.
+#[test]
+fn work_that_has_outlasted_a_close_can_wait_for_its_release() {
+    let world = World::new();
+    let server = world.server();
+    let alice = world.client("alice", &server.url());
+    let guard = world.finish(alice.lock("k").ttl(LONG).acquire()).unwrap();
+    let lease = guard.lease();
+    let _running = lease.begin_work();
+    world.finish(alice.shutdown()).unwrap();
+    alice.route_to(&server).delay(ms(300));
+
+    drop(guard);
+
+    assert_eq!(again(&world, &lease), Ok(()));
+    assert!(!server.exists("k"));
+}
