@@ -149,10 +149,7 @@ func untilLost(_ context.Context, run *JobRun) error {
 func TestCloseTakesTheLockFromARunningJob(t *testing.T) {
 	forJobs(t, func(w *jobWorld) {
 		u := w.host()
-		running := w.begin(w.Context(), u, nightly, 0, func(_ context.Context, run *JobRun) error {
-			<-run.Context().Done()
-			return run.Err()
-		})
+		running := w.begin(w.Context(), u, nightly, 0, untilLost)
 		w.ok(u.Close())
 		w.ends(running, JobRan, ErrLost)
 		w.calls(w.host(), nightly, w.forbidden, JobFailed)
