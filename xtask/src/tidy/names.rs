@@ -17,8 +17,7 @@ pub(super) fn dangling(sources: &[SourceFile]) -> Vec<Finding> {
         for (line, text) in quoted(source).into_iter().chain(drawn) {
             let what = match refers_to(text) {
                 Some(Reference::Path) if !known.has_path(&source.path, text) => "no such file",
-                // The changelog lists the names that a release has removed.
-                Some(Reference::Name) if source.path == "CHANGELOG.md" => continue,
+                Some(Reference::Name) if ON_UPGRADES.contains(&source.path.as_str()) => continue,
                 Some(Reference::Name) if !known.has_name(text) => "no such name in the code",
                 _ => continue,
             };
@@ -31,6 +30,9 @@ pub(super) fn dangling(sources: &[SourceFile]) -> Vec<Finding> {
 
 /// These documents explain functions of other libraries.
 const EXCUSED: [&str; 2] = ["docs/migration-tables.md", "docs/zh-CN/migration-tables.md"];
+
+/// These documents list names that a release has removed.
+const ON_UPGRADES: [&str; 3] = ["CHANGELOG.md", "docs/upgrading.md", "docs/zh-CN/upgrading.md"];
 
 /// Paths in diagrams, that is, in Markdown code blocks without a language.
 fn drawn_paths(source: &SourceFile) -> Vec<(usize, &str)> {
