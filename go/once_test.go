@@ -438,6 +438,7 @@ func TestTheLimitsOfAPeriodAreAccepted(t *testing.T) {
 		u := w.host()
 		for _, period := range []Period{{Every: time.Second}, {Every: longest}, {Name: strings.Repeat("v", 64), Keep: longest}} {
 			w.calls(u, period, succeeding, JobRan)
+			time.Sleep(time.Minute)
 		}
 	})
 }
