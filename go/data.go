@@ -87,6 +87,7 @@ func (d Data) ReadAll(ctx context.Context, commands ...[]any) ([]*redis.Cmd, err
 // The commits of one guard run one at a time. If the outcome of one is unknown, as after a cancellation, it may still
 // be applied later. So all further calls fail with [ErrUnavailable]: release the lock, and acquire it again.
 func (d Data) Commit(ctx context.Context, queue func(redis.Pipeliner)) error {
+	ctx = unwatched(ctx)
 	if err := d.check(committing); err != nil {
 		return err
 	}

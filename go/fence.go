@@ -77,6 +77,7 @@ func (s *SetGuard) Fence(ctx context.Context, tx any, dialect Dialect) error {
 }
 
 func (l leases) fence(ctx context.Context, given any, dialect sqlfence.Dialect) error {
+	ctx = unwatched(ctx)
 	if query := asQuery(given); query != nil {
 		run := func(statement string) (sqlfence.Rows, error) { return query(statement) }
 		return l.claim(errNotFenced, func() error { return sqlfence.ClaimByQuery(run, dialect, l.grants()) })

@@ -92,7 +92,13 @@ func (l leases) refusal() error {
 	return nil
 }
 
+// failure returns the error of a guarded call. After a loss, that error may stop the work as a refusal would.
 func (l leases) failure(operation string, kind, cause error) error {
+	for _, g := range l {
+		if g.Err() != nil {
+			g.isWatched.Store(true)
+		}
+	}
 	return l[0].lock.failure(operation, kind, cause)
 }
 
@@ -105,6 +111,7 @@ func (l leases) grants() []wire.GrantID {
 }
 
 func (l leases) read(ctx context.Context, route dataRoute, commands ...[]any) *redis.Cmd {
+	ctx = unwatched(ctx)
 	if err := checkDataClient(route.client()); err != nil {
 		return redis.NewCmdResult(nil, l.failure(reading, ErrInvalid, err))
 	}
@@ -123,6 +130,7 @@ func (l leases) read(ctx context.Context, route dataRoute, commands ...[]any) *r
 }
 
 func (l leases) commit(ctx context.Context, route dataRoute, queue func(redis.Pipeliner)) error {
+	ctx = unwatched(ctx)
 	call, err := l.newCommit(route, queue)
 	if err != nil {
 		return err

@@ -34,6 +34,9 @@ func TestAJobThatStopsAtALossHasFailed(t *testing.T) {
 			<-ctx.Done()
 			return true
 		},
+		"a read with ctx": func(ctx context.Context, run *JobRun) bool {
+			return run.Data().Read(ctx, "EXISTS", run.guard.lock.key+":sent").Err() != nil
+		},
 		"a commit": func(_ context.Context, run *JobRun) bool {
 			increment := func(p redis.Pipeliner) { p.Incr(background, run.guard.lock.key+":sent") }
 			return run.Data().Commit(background, increment) != nil
@@ -64,6 +67,19 @@ func TestAJobThatFinishesUnawareOfItsLossHasSucceeded(t *testing.T) {
 		}, JobRan)
 		w.hasRecorded("1 succeeded")
 		w.isFree()
+	})
+}
+
+func TestGuardedCallsThatSucceedLeaveAJobUnawareOfItsLoss(t *testing.T) {
+	forJobsOnOneServer(t, func(w *jobWorld) {
+		w.calls(w.hostWith(heldForASecond), nightly, func(ctx context.Context, run *JobRun) error {
+			sent := run.guard.lock.key + ":sent"
+			w.ok(run.Data().Commit(ctx, func(p redis.Pipeliner) { p.Incr(ctx, sent) }))
+			w.ok(run.Data().Read(run.Context(), "GET", sent).Err())
+			time.Sleep(2 * time.Second)
+			return nil
+		}, JobRan)
+		w.hasRecorded("1 succeeded")
 	})
 }
 

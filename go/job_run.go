@@ -67,6 +67,15 @@ type watchedContext struct {
 	guard *Guard
 }
 
+// unwatched returns the context for a guarded call. Such a call can stop the work only by failing, so one that
+// succeeds must not make a finished job run again.
+func unwatched(ctx context.Context) context.Context {
+	if watched, isWatched := ctx.(watchedContext); isWatched {
+		return watched.Context
+	}
+	return ctx
+}
+
 func (c watchedContext) Done() <-chan struct{} {
 	c.guard.isWatched.Store(true)
 	return c.Context.Done()
