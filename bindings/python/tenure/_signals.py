@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import inspect
 import itertools
+import signal
 import sys
 import traceback
 from types import FrameType
@@ -12,7 +13,7 @@ from types import FrameType
 def is_from_handler(error: BaseException) -> bool:
     """Whether a signal handler has raised this error, below the frame that has caught it.
 
-    The installed handlers do not show that: one may have removed itself, and finished work may
+    The installed handlers alone do not show that: one may have removed itself, and finished work may
     call one as a plain function.
     """
     frames = (frame for frame, _ in traceback.walk_tb(error.__traceback__))
@@ -23,9 +24,22 @@ def _is_handler(frame: FrameType) -> bool:
     # `gevent.signal_handler` calls its function without arguments, from this method.
     if (frame.f_globals.get("__name__"), frame.f_code.co_name) == ("gevent.hub", "handle"):
         return True
+    if _has_deleted_an_argument(frame) and _is_installed(frame):
+        return True
     # Python passes a handler the frame that it interrupts, which is also the one before its own.
     interrupted = frame.f_back
     return interrupted is not None and any(value is interrupted for value in _arguments_of(frame))
+
+
+def _has_deleted_an_argument(frame: FrameType) -> bool:
+    """Some style guides ask for ``del signum, frame``, which hides who has called a handler."""
+    arguments = inspect.getargvalues(frame)
+    return any(name not in arguments.locals for name in arguments.args)
+
+
+def _is_installed(frame: FrameType) -> bool:
+    handlers = (signal.getsignal(number) for number in signal.valid_signals())
+    return any(getattr(handler, "__code__", None) is frame.f_code for handler in handlers)
 
 
 def _arguments_of(frame: FrameType) -> list[object]:

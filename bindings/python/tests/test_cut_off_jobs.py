@@ -98,6 +98,11 @@ def shut_down_once(number, frame):
     shut_down()
 
 
+def shut_down_without_arguments(number, frame):
+    del number, frame
+    sys.exit()
+
+
 class Service:
     def shut_down(self, reason, number, frame):
         raise SystemExit(0)
@@ -118,6 +123,7 @@ def handling(handler):
         lambda *_: sys.exit(),
         shut_down,
         shut_down_once,
+        shut_down_without_arguments,
         functools.partial(Service().shut_down, "a deploy"),
     ],
 )
@@ -140,6 +146,12 @@ def test_the_exit_of_a_signal_handler_is_a_failure_in_asyncio(aio, blocking, key
 def test_finished_work_may_call_the_signal_handler_itself(blocking, key):
     with handling(shut_down), pytest.raises(SystemExit), blocking.lock(key).once(TONIGHT):
         shut_down(signal.SIGUSR1, None)
+    assert blocking.lock(key).last_run().state == "succeeded"
+
+
+def test_finished_work_may_delete_its_own_arguments(blocking, key):
+    with pytest.raises(SystemExit), blocking.lock(key).once(TONIGHT):
+        shut_down_without_arguments(1, 2)
     assert blocking.lock(key).last_run().state == "succeeded"
 
 
