@@ -1,11 +1,12 @@
-//! Refuses `-c 'job &> log'` if the shell would run the job in the background.
+//! Refuses `job &> log` in `-c` or `sh -c` if the shell would run the job in the background.
 //!
 //! In bash, `&>` redirects both outputs. dash reads it as `job &` and an empty command, so it exits
 //! with success at once, and the job runs on without the lock.
 
 use std::{
-    ffi::OsStr,
+    ffi::{OsStr, OsString},
     io::Read as _,
+    path::Path,
     process::{Command, Stdio},
 };
 
@@ -14,13 +15,20 @@ use crate::{
     failure::{Failure, quoted},
 };
 
-/// Checks the string of `-c`.
+/// Whether a program is a shell that may lack `&>`. No other program may be asked about it, since
+/// its `-c` could mean anything.
+pub(super) fn is_sh(program: &OsStr) -> bool {
+    Path::new(program).file_name().is_some_and(|name| name == "sh" || name == "dash")
+}
+
+/// Checks the code in a shell's arguments, if they begin with `-c`.
 ///
 /// # Errors
 ///
 /// A [`Failure`] that does not repeat the string, since it may contain a secret.
-pub(super) fn check(shell: &OsStr, code: &OsStr) -> Result<(), Failure> {
-    if !has_operator(code.as_encoded_bytes()) || !misreads_operator(shell) {
+pub(super) fn check(shell: &OsStr, args: &[OsString]) -> Result<(), Failure> {
+    let [flag, code, ..] = args else { return Ok(()) };
+    if flag != "-c" || !has_operator(code.as_encoded_bytes()) || !misreads_operator(shell) {
         return Ok(());
     }
     let what = format!(
@@ -28,7 +36,7 @@ pub(super) fn check(shell: &OsStr, code: &OsStr) -> Result<(), Failure> {
          background, without the lock",
         quoted(shell.as_encoded_bytes())
     );
-    Err(Failure::new(exit::USAGE, what).hint("add --shell bash, or write >FILE 2>&1"))
+    Err(Failure::new(exit::USAGE, what).hint("use --shell bash or bash -c, or write >FILE 2>&1"))
 }
 
 /// Asks the shell itself, since `sh` is dash on some systems and bash on others. A shell that

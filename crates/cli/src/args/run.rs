@@ -224,9 +224,7 @@ impl RunArgs {
             let what = format!("there is a command in -c, and another one, {word}, after the KEY");
             return Err(Failure::new(exit::USAGE, what).hint("give one of them"));
         }
-        if let Some(code) = &string {
-            redirection::check(&shell, code)?;
-        }
+        let is_of_shell = string.is_some();
         let mut words = string
             .map_or_else(Vec::new, |command| vec![shell.clone(), "-c".into(), command])
             .into_iter()
@@ -235,6 +233,10 @@ impl RunArgs {
             return Err(Failure::new(exit::USAGE, "KEY and CMD are required").hint(EXAMPLE));
         };
         check(&key, &program)?;
+        let args: Vec<_> = words.collect();
+        if is_of_shell || redirection::is_sh(&program) {
+            redirection::check(&program, &args)?;
+        }
         let ttl = matches.get_one("ttl").copied().unwrap_or(DEFAULT_TTL);
         let mut warnings = Vec::new();
         let kill_after = grace(ttl, matches.get_one("kill-after").copied(), &mut warnings)?;
@@ -264,7 +266,7 @@ impl RunArgs {
             also: Vec::new(),
             prefix: Prefix::read(matches),
             program,
-            args: words.collect(),
+            args,
         })
     }
 }

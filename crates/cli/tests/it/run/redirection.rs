@@ -25,6 +25,7 @@ fn a_redirection_that_the_shell_misreads_is_refused_and_leaves_the_job_due() {
             assert!(!ran.stderr.contains("S3CRET"), "{ran:?}");
         }
     }
+    to("once --period tonight").args([&key, "--", "dash", "-c", &code]).run().code(64).stdout("");
     assert!(!log.exists());
 
     to("once --period tonight --shell bash -c").args([&code, &key]).run().code(0).silent();
@@ -37,6 +38,7 @@ fn a_redirection_for_another_shell_is_not_refused() {
     for code in ["bash -c 'echo no &>/dev/null'", "bash <<END\necho no &>/dev/null\nEND"] {
         to("run --shell dash -c").args([code, &key()]).run().code(0).stdout("").silent();
     }
+    to("run").args([&key(), "--", "echo", "-c", "a &> b"]).run().code(0).stdout("-c a &> b\n");
 }
 
 #[test]
