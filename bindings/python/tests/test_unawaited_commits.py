@@ -157,6 +157,21 @@ async def test_what_the_work_has_handled_or_cancelled_is_no_failure(aio, key, fa
     await hold(aio, key, work)
 
 
+@each_hold
+async def test_the_first_failure_of_a_gather_stands_for_commits_that_begin_later(
+    proxy, key, failing, hold
+):
+    async def work(guard):
+        # The first commit fails before the second has begun, and the second only after the work.
+        proxy.pause()
+        with pytest.raises(tenure.Invalid, match="has no key"):
+            await asyncio.gather(guard.data.commit([("FLUSHALL",)]), guard.data.commit(failing))
+        asyncio.get_running_loop().call_soon(proxy.resume)
+
+    async with tenure.asyncio.Client(proxy.url, **OPTIONS) as client:
+        await hold(client, key, work)
+
+
 async def test_a_task_that_has_failed_unseen_fails_the_block(aio, key, failing):
     async def work(guard):
         await asyncio.wait([asyncio.create_task(guard.data.commit(failing))])

@@ -27,11 +27,11 @@ class Commits:
     def __init__(self) -> None:
         self.unawaited_fences = 0
         self._unstarted: dict[object, Coroutine[Any, Any, None]] = {}
-        # A future for each running commit, which is done once that has ended.
-        self._running: set[asyncio.Future[None]] = set()
-        # The running commits beside which another one has failed. `gather` raises only the first
-        # failure, which stands for those of its other commits.
-        self._excused: set[asyncio.Future[None]] = set()
+        # A future for each running commit, by its name. It is done once that has ended.
+        self._running: dict[object, asyncio.Future[None]] = {}
+        # The names of the commits beside which another one has failed. `gather` raises only the
+        # first failure, which stands for those of its other commits, even of unstarted ones.
+        self._excused: set[object] = set()
         # For each waiting call of `settle`, the errors of the commits that have failed meanwhile.
         self._errors: dict[object, list[Exception]] = {}
         # The tasks in which a commit has failed.
@@ -49,28 +49,30 @@ class Commits:
 
         async def commit() -> None:
             self._unstarted.pop(name, None)
-            await self.run(send())
+            await self._run(name, send())
 
         coroutine = self._unstarted[name] = commit()
         return coroutine
 
     async def run(self, sending: Awaitable[None]) -> None:
         """Awaits a commit. Its cancellation is no failure, since the program has asked for it."""
-        ended: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        self._running.add(ended)
+        await self._run(object(), sending)
+
+    async def _run(self, name: object, sending: Awaitable[None]) -> None:
+        ended = self._running[name] = asyncio.get_running_loop().create_future()
         try:
             await sending
         except Exception as error:
             if not self._errors:
-                self._excused |= self._running
-            elif ended not in self._excused:
+                self._excused.update(self._running, self._unstarted)
+            elif name not in self._excused:
                 for errors in self._errors.values():
                     errors.append(error)
             self._note_failed_task()
             raise
         finally:
-            self._running.discard(ended)
-            self._excused.discard(ended)
+            del self._running[name]
+            self._excused.discard(name)
             ended.set_result(None)
 
     def _note_failed_task(self) -> None:
@@ -110,7 +112,8 @@ class Commits:
         for _ in range(_MAX_ROUNDS):
             for _ in range(_TURNS):
                 # Another loop may have stopped, and its commits would then never end.
-                running = {ended for ended in list(self._running) if ended.get_loop() is loop}
+                ends = list(self._running.values())
+                running = {ended for ended in ends if ended.get_loop() is loop}
                 if running:
                     break
                 await asyncio.sleep(0)
