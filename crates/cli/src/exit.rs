@@ -27,7 +27,7 @@ pub(crate) const NOT_WRITTEN: u8 = 74;
 pub(crate) const BUSY: u8 = 75;
 
 /// The job has already run in this period, but under a different schedule or interval from the one
-/// given in this call.
+/// given in this call, or by a clock that has since been set back.
 pub(crate) const OTHER_CALENDAR: u8 = 78;
 
 /// The command exists but cannot be executed.
@@ -114,7 +114,7 @@ const TABLE: [Meaning; 33] = [
     of(BUSY, &["extend", "release", "retire"], "another holds the lock"),
     of(BUSY, &["wait"], "the lock was held for the whole wait"),
     of(BUSY, &["ping"], "another holds the lock KEY, so it was not tried"),
-    of(OTHER_CALENDAR, &["once"], "the run of this period had another --cron, --tz or --every"),
+    of(OTHER_CALENDAR, &["once"], "the last run had another --cron, --tz, --every or clock"),
     of(NOT_EXECUTABLE, &["run", "once", "elect"], "CMD cannot be executed"),
     of(NOT_FOUND, &["run", "once", "elect"], "CMD is not found"),
 ];

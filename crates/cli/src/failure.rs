@@ -34,16 +34,6 @@ pub(crate) enum Skipped {
     Failed,
     /// The job has succeeded in this period, or in a later one.
     Done,
-    /// The job is not due, because the server's clock was set back.
-    NotDue,
-}
-
-impl Skipped {
-    /// Whether the skip is routine, so that `--quiet` may hide it. A routine skip is expected on
-    /// every host except the one that runs the command.
-    pub(crate) fn is_routine(self) -> bool {
-        self != Self::NotDue
-    }
 }
 
 impl Failure {

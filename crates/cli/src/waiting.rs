@@ -296,8 +296,7 @@ fn not_acquired(
             );
             let hint = "if the clock is right now, run the job once with --force, which corrects \
                         the record";
-            let failure = Failure::new(settings.busy, what).hint(hint);
-            Failure { skipped: Some(failure::Skipped::NotDue), ..failure }
+            Failure::new(exit::OTHER_CALENDAR, what).hint(hint)
         }
         error => failure::indeterminate(
             &format!("could not determine whether the lock {key} is free"),

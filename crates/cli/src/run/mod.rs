@@ -39,7 +39,7 @@ use crate::{
     duration::seconds,
     events::Events,
     exit,
-    failure::{self, Failure, Skipped},
+    failure::{self, Failure},
     messages::{flush, print_message},
     system::{Deadline, Moment, block_terminal_stops, interrupt},
     waiting::{self, WaitReporting},
@@ -66,7 +66,7 @@ pub(crate) fn run(wanted: &RunArgs) -> Result<u8, Failure> {
     }
     if wanted.quiet
         && let Err(failure) = &mut result
-        && failure.skipped.is_some_and(Skipped::is_routine)
+        && failure.skipped.is_some()
     {
         failure.message = None;
     }

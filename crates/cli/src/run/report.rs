@@ -141,7 +141,7 @@ impl RunRecord {
         self.outcome = match (failure.code, &failure.message) {
             // Check for a skip before the exit code, since `-E` may name any code.
             _ if failure.skipped == Some(Skipped::Failed) => "failed",
-            _ if matches!(failure.skipped, Some(Skipped::Busy | Skipped::NotDue)) => "busy",
+            _ if failure.skipped == Some(Skipped::Busy) => "busy",
             (0, _) => "done",
             (_, None) => "interrupted",
             (exit::USAGE | exit::NOT_A_LOCK, _) => "usage",

@@ -59,11 +59,11 @@ fn a_job_skipped_because_of_a_clock_that_was_set_back_says_so() {
     let hourly = || Tenure::to("once").server(&server).args(["-q", "--every", "1h", &key, "true"]);
     hourly().run().code(0).silent();
     server.clock().step_ms(-24 * 3_600_000);
-    hourly().run().code(75).mentions(&["is skipped for 2", "the server's clock was set back"]);
+    hourly().run().code(78).mentions(&["is skipped for 2", "the server's clock was set back"]);
     for code in ["0", "69", "127"] {
         let job = Tenure::to("once").server(&server).args(["--every", "1h", "-E", code]);
-        let report = job.args(["--report", "1", &key, "true"]).run().stdout;
-        assert!(report.contains(r#""outcome":"busy""#), "{report}");
+        let report = job.args(["--report", "1", &key, "true"]).run().code(78).stdout;
+        assert!(report.contains(r#""outcome":"other_calendar""#), "{report}");
     }
 
     let job = || Tenure::to("once").server(&server).args(["--every", "1h"]);
