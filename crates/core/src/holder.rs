@@ -12,7 +12,7 @@ use crate::{Share, Shown};
 /// ```
 /// # use tenure_core as tenure;
 /// assert_eq!(tenure::HolderLabel::new("billing")?.decoded(), "billing");
-/// # Ok::<_, tenure::error::LabelError>(())
+/// # Ok::<_, Box<dyn std::error::Error>>(())
 /// ```
 // Stored percent-encoded.
 #[derive(Clone, PartialEq, Eq, Hash)]
