@@ -86,9 +86,9 @@ impl fmt::Display for LossReason {
             }
             Self::MaxHold => f.write_str("the lock was held for the longest time allowed"),
             Self::Released => f.write_str("the lock was released"),
-            Self::EngineStopped => {
-                f.write_str("the client was closed or its engine stopped, so nothing renews the lease")
-            }
+            Self::EngineStopped => f.write_str(
+                "the client was closed or its engine stopped, so nothing renews the lease",
+            ),
         }
     }
 }
