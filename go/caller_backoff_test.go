@@ -203,8 +203,11 @@ func (w *world) slowedUser() user {
 	u := w.userAt(&finiteServer{})
 	// A constant delay would be that of a route.
 	var commands atomic.Int64
-	u.set(func(command) verdict {
-		u.setLatency(time.Duration(300+60*(commands.Add(1)%5)) * time.Millisecond)
+	u.set(func(c command) verdict {
+		// INFO travels with HELLO, so it has no delay of its own.
+		if c[0] != "info" {
+			u.setLatency(time.Duration(300+60*(commands.Add(1)%5)) * time.Millisecond)
+		}
 		return pass
 	})
 	// One miss could be due to a single stall.
