@@ -13,8 +13,8 @@ from types import FrameType
 def is_from_handler(error: BaseException) -> bool:
     """Whether a signal handler has raised this error, below the frame that has caught it.
 
-    The installed handlers alone do not show that: one may have removed itself, and finished work may
-    call one as a plain function.
+    The installed handlers alone do not show that: one may have removed itself, and finished work
+    may call one as a plain function.
     """
     frames = (frame for frame, _ in traceback.walk_tb(error.__traceback__))
     return any(_is_handler(frame) for frame in itertools.islice(frames, 1, None))
