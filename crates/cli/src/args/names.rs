@@ -35,7 +35,7 @@ pub(super) fn check(verb: &str, matches: &ArgMatches) -> Result<(), Failure> {
 fn typed_keys(matches: &ArgMatches) -> impl Iterator<Item = &OsString> {
     let values = |id| matches.try_get_many::<OsString>(id).ok().flatten().into_iter().flatten();
     let is_in_hex = matches!(matches.try_contains_id("key-hex"), Ok(true));
-    let before_command = values("words").next().filter(|_| !is_in_hex);
+    let before_command = if is_in_hex { None } else { values("words").next() };
     values("key").chain(before_command).chain(values("also"))
 }
 

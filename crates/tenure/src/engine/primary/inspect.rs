@@ -36,7 +36,8 @@ impl Inspecting for PrimaryProtocol {
         let answer = node.ask(read, MAX_LIMIT);
         Box::pin(async move {
             let StoredRecord { record, wall_us } = answer.await?;
-            let evicted = node.link(Some(&key)).evicted_record().filter(|_| record.is_none());
+            let evicted =
+                if record.is_none() { node.link(Some(&key)).evicted_record() } else { None };
             let evicted = NodeErrors::of(evicted);
             Ok(RecordRead { record, wall_us, is_missing_somewhere: false, doubt: None, evicted })
         })

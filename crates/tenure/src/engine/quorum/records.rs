@@ -65,7 +65,7 @@ fn read_at(
     let link = voters.link(id);
     Box::pin(async move {
         let StoredRecord { record, wall_us } = stored.await?;
-        let evicted = link.evicted_record().filter(|_| record.is_none());
+        let evicted = if record.is_none() { link.evicted_record() } else { None };
         let is_witness = match remembers {
             Some(remembers) => remembers.await,
             None => true,
