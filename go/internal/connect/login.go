@@ -153,6 +153,7 @@ func (w witness) DialHook(next redis.DialHook) redis.DialHook {
 				// go-redis closes the socket itself when a request times out.
 				setLinger(conn, discardUnsent)
 			}
+			conn = closingOnce(conn)
 			w.link.socket.Store(&conn)
 			w.link.stage.CompareAndSwap(dialing, gettingCredentials)
 			w.link.watchProvider()
