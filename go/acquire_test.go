@@ -30,6 +30,7 @@ func TestAServerThatIsGoneOrSilentIsNeverBusyOrReleased(t *testing.T) {
 				_, err = u.lock.Acquire(w.deadline(5 * time.Second))
 				w.fails(err, ErrUnavailable, context.DeadlineExceeded)
 				w.fails(guard.Release(w.Context()), ErrUnavailable)
+				awaitIdle()
 				w.mentions(w.logged(), `level=WARN msg="tenure: a release was not answered"`)
 
 				u.set(nil)

@@ -77,7 +77,8 @@ func (g *Guard) reportFailedRenewal(failure error) {
 	g.failure = failure
 	g.mu.Unlock()
 	if isNews {
-		g.lock.client.logger.WarnContext(g.values, "tenure: a renewal failed", "key", g.lock.key, "error", failure)
+		// Log from a new goroutine: a log handler may block, and neither the next renewal nor Close may wait for it.
+		go g.lock.client.logger.WarnContext(g.values, "tenure: a renewal failed", "key", g.lock.key, "error", failure)
 	}
 }
 

@@ -135,6 +135,7 @@ func (c *Connector) newEndpoint(address string) *endpoint {
 // it, so the log may be its only sign.
 func (c *Connector) warn(failure *Failure) {
 	if !c.hasWarned.Swap(true) {
-		c.settings.Logger.Warn("tenure: a login failed, and is retried", "error", failure)
+		// Log from a new goroutine: a log handler may block, and a renewal may be waiting for this login.
+		go c.settings.Logger.Warn("tenure: a login failed, and is retried", "error", failure)
 	}
 }
