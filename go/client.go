@@ -93,6 +93,7 @@ func (c *Client) startAtPrimary(given redis.UniversalOptions) {
 		AcceptsEviction:   c.acceptsEviction,
 		Replicas:          c.replicas,
 		MaxConnections:    c.maxConnections,
+		MaxGuardedCalls:   c.maxGuardedCalls,
 		SharesDataFrom:    transport.SharesDataFrom,
 		Channel:           c.waiters.channel,
 		Subscriber:        c.waiters,

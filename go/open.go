@@ -97,6 +97,9 @@ func (c *Client) checkSettings(options redis.UniversalOptions) error {
 		return errors.New("a server takes only ASCII letters, digits and punctuation in ClientName")
 	case c.replicas < 0:
 		return errors.New("the number of replicas is negative")
+	case c.hasMaxGuardedCalls && (c.maxGuardedCalls < transport.FewestGuardedCalls || c.maxGuardedCalls > transport.MostGuardedCalls):
+		return fmt.Errorf("max_guarded_calls (WithMaxGuardedCalls) must be a number from %d to %d",
+			transport.FewestGuardedCalls, transport.MostGuardedCalls)
 	case c.isCluster && options.DB != 0:
 		return errors.New("DB must be 0 with IsClusterMode, since go-redis ignores it there; for another database of " +
 			"Valkey 9, call OpenLike with a cluster client whose NewClient sets DB")
@@ -240,9 +243,9 @@ func openVoters(endpoints []endpoint, more []ClientOption) (c *Client, err error
 }
 
 // OpenURL is [Open] for one primary at redis://USER:PASSWORD@HOST:PORT/DATABASE, at rediss:// for TLS,
-// or at unix:///PATH. Only the host is required. The parameters replicas=N, batch=no and eviction=accept stand for
-// [WithReplicas], [WithoutBatches] and [WithEvictionAccepted]. Those of [redis.ParseURL] count as options do in
-// [OpenLike].
+// or at unix:///PATH. Only the host is required. The parameters replicas=N, batch=no, eviction=accept and
+// max_guarded_calls=N stand for [WithReplicas], [WithoutBatches], [WithEvictionAccepted] and [WithMaxGuardedCalls].
+// Those of [redis.ParseURL] count as options do in [OpenLike].
 //
 // valkey:// and valkeys:// stand for redis:// and rediss://. White space and a pair of quotes around a URL are ignored.
 //
@@ -338,7 +341,8 @@ func parseURL(address string) (endpoint, error) {
 		// Refuse an unknown parameter: ignoring one, such as a key prefix, could give a lock two holders. Leave out the
 		// error of go-redis, since it may quote a part of the password.
 		return endpoint{}, fmt.Errorf("tenure: %w: the URL has %s; it may have replicas=N, batch=no, durable=yes, "+
-			"eviction=accept, and what redis.ParseURL of go-redis %s accepts", ErrInvalid, describeRefused(parameters), redis.Version())
+			"eviction=accept, max_guarded_calls=N, and what redis.ParseURL of go-redis %s accepts",
+			ErrInvalid, describeRefused(parameters), redis.Version())
 	}
 	server := endpointOf(given)
 	server.own = append(server.own, options...)
@@ -377,8 +381,8 @@ func takeDurable(parameters url.Values) bool {
 	return value == "yes"
 }
 
-// takeOwnParameters removes tenure's parameters replicas, batch and eviction, if their values are valid, and returns
-// them as options.
+// takeOwnParameters removes tenure's parameters replicas, batch and eviction, if their values are valid, and
+// max_guarded_calls. It returns them as options.
 func takeOwnParameters(parameters url.Values) (options []ClientOption) {
 	if count, err := strconv.Atoi(strings.Join(parameters["replicas"], ",")); err == nil {
 		options = append(options, WithReplicas(count))
@@ -391,6 +395,12 @@ func takeOwnParameters(parameters url.Values) (options []ClientOption) {
 	if slices.Equal(parameters["eviction"], []string{"accept"}) {
 		options = append(options, WithEvictionAccepted())
 		parameters.Del("eviction")
+	}
+	if parameters.Has("max_guarded_calls") {
+		// Text that is no number gives a count out of range, so the check of the settings names the bounds.
+		count, _ := strconv.Atoi(strings.Join(parameters["max_guarded_calls"], ","))
+		options = append(options, WithMaxGuardedCalls(count))
+		parameters.Del("max_guarded_calls")
 	}
 	return options
 }

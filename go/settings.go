@@ -39,6 +39,19 @@ func WithEvictionAccepted() ClientOption {
 	return func(c *Client) { c.acceptsEviction = true }
 }
 
+// WithMaxGuardedCalls limits the calls of [Data] that the client has under way at one primary. Further calls wait.
+// count is from 2 to 4096. Reads and commits each get half of it, rounded down, but at most 32 with [WithHooks] or
+// [WithoutBatches].
+//
+// By default, each kind has 32, or 16 for each millisecond of the round trip if that is more. Raise the limit for a
+// server that syncs each write to a slow disk. Set it to 64 for slow commands or large replies.
+func WithMaxGuardedCalls(count int) ClientOption {
+	return func(c *Client) {
+		c.maxGuardedCalls = count
+		c.hasMaxGuardedCalls = true
+	}
+}
+
 // WithoutBatches gives each request a script of its own, and each call of [Data] a connection of its own. Use it
 // behind a proxy that shards keys, yet passes for a single server.
 func WithoutBatches() ClientOption {
@@ -76,6 +89,9 @@ type settings struct {
 	replicas        int
 	// maxConnections limits the total number of connections that carry attempts, releases and renewals to one primary.
 	maxConnections int
+	// maxGuardedCalls is zero by default. hasMaxGuardedCalls tells that from a zero that the user has given.
+	maxGuardedCalls    int
+	hasMaxGuardedCalls bool
 }
 
 func newSettings(given redis.UniversalOptions) settings {

@@ -26,6 +26,9 @@ type Config struct {
 	Replicas                     int
 	// MaxConnections limits the connections that carry attempts, releases and renewals to one primary, taken together.
 	MaxConnections int
+	// MaxGuardedCalls limits the reads and commits at one primary, taken together. With zero, the limit follows the
+	// distance.
+	MaxGuardedCalls int
 	// SharesDataFrom is [SharesDataFrom]. Tests set it to zero, so that even a lone call takes a shared pipeline.
 	SharesDataFrom int
 
