@@ -505,6 +505,33 @@ func TestAStaleMapIsCorrectedByRedirection(t *testing.T) {
 	})
 }
 
+func TestAClusterThatAnnouncesPortZeroWorksAtTheKnownPortOrNamesTheSetting(t *testing.T) {
+	runWorld(t, cluster(), func(w *world) {
+		first := w.options.Addrs[0]
+		host, _, _ := strings.Cut(first, ":")
+		w.pretend(func(_ string, c command) any {
+			switch {
+			case c[0] == "cluster" && c[1] == "slots":
+				return []any{[]any{"0", "16383", []any{host, "0"}}}
+			case slices.Contains(c, "{a}"+w.key):
+				return wire.Refusal("MOVED 15495 " + host + ":0")
+			default:
+				return nil
+			}
+		})
+		server := w.options
+		server.Addrs = []string{first}
+		u := w.userWith(server, Options{})
+		// The first node has the slot of this hash tag.
+		w.hold(u.Lock("{b}"+w.key, Options{}))
+
+		_, err := u.Lock("{a}"+w.key, Options{}).TryAcquire(w.Context())
+		w.fails(err, ErrUnavailable)
+		w.mentions(err, "set tls-cluster yes")
+		w.pretend(nil)
+	})
+}
+
 func TestAFirstWaitOutlastsAMigration(t *testing.T) {
 	runWorld(t, cluster(), func(w *world) {
 		w.pretend(answering("evalsha", wire.Refusal("TRYAGAIN Multiple keys request during rehashing of slot")))

@@ -97,6 +97,10 @@ func Redirection(err error, origin string) (target string, isAsking bool) {
 	return nodeAddress(strings.Trim(words[2][:colon], "[]"), words[2][colon+1:], origin), words[0] == "ASK"
 }
 
+// RedirectsToPortZero reports whether a node has named another one without a usable port. Before Redis 7.2, a node with
+// only a TLS port announces port 0, unless it has tls-cluster yes.
+func RedirectsToPortZero(err error) bool { return IsMoved(err) && strings.HasSuffix(err.Error(), ":0") }
+
 // IsTryAgain reports whether a node has run nothing because only some of the keys have migrated.
 func IsTryAgain(err error) bool { return redis.HasErrorPrefix(err, "TRYAGAIN") }
 
