@@ -16,7 +16,7 @@
 //!
 //! The crate `tenure` re-exports the types that users need. [`wire`] has the operations on them
 //! that only the engine needs, and [`topology`] has what the engine needs to find a lock's server.
-//! [`eviction`] judges a server by its replies to `INFO`, which [`info`] reads.
+//! [`eviction`] and [`replicas`] judge a server by its replies to `INFO`, which [`info`] reads.
 
 mod attempt;
 mod backoff;
@@ -40,6 +40,7 @@ pub mod overload;
 mod policy;
 mod queue;
 mod quorum;
+pub mod replicas;
 mod reply;
 mod row;
 pub mod script;

@@ -4,7 +4,8 @@
 //! locks, and [`search_periods`] jobs that run once per period. [`search_shares`] covers
 //! readers and permits, [`search_pooled`] the TTL of a hand-over, and a client with several connections,
 //! [`search_order`] head starts and waiters that leave,
-//! [`search_guarded`] guarded reads and commits, [`search_confirmation`] their replication, and
+//! [`search_guarded`] guarded reads and commits, [`search_confirmation`] their replication,
+//! [`search_counting`] which replicas must confirm a write by default, and
 //! `repair.rs` the keys that a holder restores on a quorum. `late_key.rs` and `abandoned.rs` cover
 //! how those keys end in the Go client. Migrations and failovers of locks are in `testing/world`,
 //! with the real client.
@@ -84,6 +85,7 @@ mod check;
 mod client;
 mod config;
 mod confirmation;
+mod counting;
 mod fair;
 mod forgetting;
 mod grant;
@@ -122,6 +124,7 @@ pub use config::{Config, Faults, Flaw, HandOver};
 pub use confirmation::{
     ConfirmationConfig, ConfirmationFlaw, ConfirmationHazard, search_confirmation,
 };
+pub use counting::{CountingConfig, CountingFlaw, Partition, search_counting};
 pub use forgetting::{ForgettingConfig, ForgettingFault, ForgettingRule, search_forgetting};
 pub use guarded::{GuardedConfig, GuardedFlaw, GuardedHazard, search_guarded};
 pub use heads::{HeadsConfig, HeadsFlaw, search_heads};

@@ -79,6 +79,6 @@ pub enum Kind {
     OutsideGrant,
     /// A commit that was reported as refused is never applied.
     RefusedButStored,
-    /// With `?replicas=N`, a commit that was reported as successful survives a failover.
+    /// A write that the replicas have confirmed survives a failover.
     AcknowledgedButLost,
 }

@@ -167,6 +167,7 @@ const CASES: Paths = &[
     "testing/jobs/",
     "testing/overload/",
     "testing/quorum/",
+    "testing/replicas/",
     "testing/replies/",
     "testing/topology/",
 ];

@@ -8,6 +8,7 @@
 
 mod broken_protocols;
 mod confirmation;
+mod counting;
 mod forgetting;
 mod guarded;
 mod heads;

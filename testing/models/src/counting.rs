@@ -1,0 +1,407 @@
+//! Model checker for the default rule about replicas: which of them must confirm a write. The rule
+//! is the real one, [`Replicas`].
+//!
+//! # What can happen
+//!
+//! A primary has two replicas and a migration tool. Each gets the writes in order, and lags by any
+//! amount. One may be absent at first. A follower falls silent, hangs up, and comes back. A client
+//! looks at the primary, and writes. Its `WAIT` returns or times out, and further acknowledgements
+//! may arrive before the look behind it. A partition cuts the primary off from the sentinels and
+//! from some replicas, while the client still reaches it. At any time, a replica is promoted.
+//!
+//! # What must hold
+//!
+//! The promoted replica has each confirmed write ([`Kind::AcknowledgedButLost`]), unless the client
+//! has given it up, or has never seen it level with the primary. A replica that was working when a
+//! partition began has no such excuse: the client must not give it up.
+//!
+//! # What is not modelled
+//!
+//! A replica that loses its data, or hangs up between a `WAIT` and the look behind it, which a
+//! server runs in one turn. Silence of 40 s, and the minute after which a replica counts again.
+//! Which server a write reaches, which `confirmation.rs` has.
+
+use std::{fmt::Write as _, time::Duration};
+
+use tenure_core::{
+    Timestamp,
+    replicas::{Listing, Replicas, Verdict, Wait, Warning, Witness},
+};
+
+use crate::{
+    Kind, Limits, Report, Violation, print::print_fields, search::search_world, world::World,
+};
+
+/// The rule, and what may happen.
+#[derive(Clone, Copy, Debug)]
+#[expect(clippy::exhaustive_structs, reason = "plain settings of a search")]
+pub struct CountingConfig {
+    /// A simpler rule instead of the real one.
+    pub flaw: Option<CountingFlaw>,
+    /// What a partition may do; `None` for no partition.
+    pub partition: Option<Partition>,
+    /// Whether sentinels watch the primary.
+    pub has_sentinels: bool,
+    /// Whether a migration tool follows the primary.
+    pub has_tool: bool,
+    /// Whether even a replica that was given up, or never seen, is promoted.
+    pub promotes_any: bool,
+    /// How often a follower may fall silent, hang up or come back.
+    pub changes: u8,
+}
+
+/// A rule that is simpler than the real one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(clippy::exhaustive_enums, reason = "all flaws that there are")]
+pub enum CountingFlaw {
+    /// The client compares the answer to `WAIT` with the number of counted replicas, and does not
+    /// ask who has confirmed.
+    TrustsNumber,
+    /// The same, after subtracting the tools that are ahead of every replica.
+    SubtractsLeadingTools,
+    /// One confirmation is enough.
+    OneReplica,
+    /// The client does not ask the sentinels.
+    IgnoresSentinels,
+}
+
+/// What a partition does to the links of the replicas.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(clippy::exhaustive_enums, reason = "all partitions that there are")]
+pub enum Partition {
+    /// All links fall silent.
+    Silent,
+    /// The links fall silent, and may then be reset.
+    Reset,
+    /// The second replica stays on the primary's side.
+    WithReplica,
+}
+
+/// Searches all states breadth first, so a violation is found with the fewest steps.
+#[must_use]
+pub fn search_counting(config: CountingConfig, limits: Limits) -> Report {
+    search_world(&CountingModel { config }, limits, print_fields)
+}
+
+struct CountingModel {
+    config: CountingConfig,
+}
+
+#[derive(Clone, Debug, Hash)]
+struct CountingState {
+    rule: Replicas,
+    now: Timestamp,
+    /// The primary's offset, which each write raises by one.
+    offset: u8,
+    /// The offset of the last write that the client has reported.
+    confirmed: u8,
+    /// The two replicas, and then the tool.
+    followers: [ModelFollower; 3],
+    writer: Writer,
+    partitioned_at: Option<Timestamp>,
+    looks: u8,
+    changes: u8,
+}
+
+#[derive(Clone, Copy, Debug, Hash)]
+struct ModelFollower {
+    offset: u8,
+    link: ModelLink,
+    standing: Standing,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+enum ModelLink {
+    Up,
+    SilentSince(Timestamp),
+    Gone,
+}
+
+/// What the promise says about a replica. It is kept apart from the rule's own state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+enum Standing {
+    Unseen,
+    Protected,
+    /// It was protected and working when a partition cut it off.
+    CutOff,
+    /// It was given up while it was listed, and so stays out for the rest of the run.
+    HeldOff,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+enum Writer {
+    Idle,
+    Waiting { asked: usize, sent: Timestamp },
+    Answered { asked: usize, sent: Timestamp, count: usize },
+}
+
+#[derive(Clone, Copy, Debug)]
+enum CountingStep {
+    Look,
+    Write,
+    WaitReturns,
+    WaitTimesOut,
+    Judge,
+    Replicate(usize),
+    FallSilent(usize),
+    HangUp(usize),
+    Connect(usize),
+    Partition,
+    Promote(usize),
+}
+
+impl World for CountingModel {
+    type State = CountingState;
+    type Step = CountingStep;
+
+    fn first(&self) -> CountingState {
+        let follower = |link| ModelFollower { offset: 1, link, standing: Standing::Unseen };
+        let tool = if self.config.has_tool { ModelLink::Up } else { ModelLink::Gone };
+        CountingState {
+            rule: Replicas::default(),
+            now: Timestamp::default() + Duration::from_secs(100),
+            offset: 1,
+            confirmed: 0,
+            followers: [ModelLink::Up, ModelLink::Up, tool].map(follower),
+            writer: Writer::Idle,
+            partitioned_at: None,
+            looks: 0,
+            changes: 0,
+        }
+    }
+
+    fn steps(&self, state: &CountingState, steps: &mut Vec<CountingStep>) {
+        match state.writer {
+            Writer::Idle => {
+                steps.extend((state.looks < MAX_LOOKS).then_some(CountingStep::Look));
+                let may_write = state.looks > 0 && state.offset <= MAX_WRITES;
+                steps.extend(may_write.then_some(CountingStep::Write));
+                let may_part = self.config.partition.is_some() && state.partitioned_at.is_none();
+                steps.extend(may_part.then_some(CountingStep::Partition));
+            }
+            Writer::Waiting { asked, .. } if state.level() >= asked => {
+                steps.push(CountingStep::WaitReturns);
+            }
+            Writer::Waiting { .. } => steps.push(CountingStep::WaitTimesOut),
+            Writer::Answered { .. } => steps.push(CountingStep::Judge),
+        }
+        for index in 0..if self.config.has_tool { 3 } else { 2 } {
+            self.steps_of_follower(state, index, steps);
+        }
+    }
+
+    fn take(&self, state: &mut CountingState, step: CountingStep) -> Result<(), Violation> {
+        match step {
+            CountingStep::Look => {
+                state.looks += 1;
+                state.now = state.now + Duration::from_secs(1);
+                let witness = self.witness(state);
+                let reply = state.info();
+                state.rule.record_look(state.now, &Listing::read(&reply), || witness);
+                state.record_seen();
+            }
+            CountingStep::Write => state.write(),
+            CountingStep::WaitReturns => state.end_wait(Duration::ZERO),
+            CountingStep::WaitTimesOut => state.end_wait(TIMEOUT),
+            CountingStep::Judge => self.judge(state),
+            CountingStep::Replicate(index) => state.followers[index].offset += 1,
+            CountingStep::FallSilent(index) => {
+                state.change(index, ModelLink::SilentSince(state.now));
+            }
+            CountingStep::HangUp(index) => state.change(index, ModelLink::Gone),
+            CountingStep::Connect(index) => state.change(index, ModelLink::Up),
+            CountingStep::Partition => self.partition(state),
+            CountingStep::Promote(index) => return state.check_promotion(index),
+        }
+        Ok(())
+    }
+
+    fn in_words(_: &CountingState, step: CountingStep, after: &CountingState) -> String {
+        let offsets = after.followers.map(|follower| follower.offset);
+        let counted: Vec<_> = after.rule.counted().map(ToString::to_string).collect();
+        let CountingState { offset, confirmed, .. } = after;
+        format!("{step:?}  [{offset}, confirmed {confirmed}, followers {offsets:?}, {counted:?}]")
+    }
+}
+
+impl CountingModel {
+    fn steps_of_follower(
+        &self,
+        state: &CountingState,
+        index: usize,
+        steps: &mut Vec<CountingStep>,
+    ) {
+        let ModelFollower { offset, link, standing } = state.followers[index];
+        if link == ModelLink::Up && offset < state.offset {
+            steps.push(CountingStep::Replicate(index));
+        }
+        let is_promised = matches!(standing, Standing::Protected | Standing::CutOff);
+        if index != TOOL && (is_promised || self.config.promotes_any) {
+            steps.push(CountingStep::Promote(index));
+        }
+        if state.changes == self.config.changes || matches!(state.writer, Writer::Answered { .. }) {
+            return;
+        }
+        if state.partitioned_at.is_some() {
+            let may_reset = self.config.partition == Some(Partition::Reset);
+            steps.extend(
+                (may_reset && link != ModelLink::Gone).then_some(CountingStep::HangUp(index)),
+            );
+            return;
+        }
+        steps.push(match link {
+            ModelLink::Up => CountingStep::FallSilent(index),
+            ModelLink::SilentSince(_) | ModelLink::Gone => CountingStep::Connect(index),
+        });
+        steps.extend((link != ModelLink::Gone).then_some(CountingStep::HangUp(index)));
+    }
+
+    fn partition(&self, state: &mut CountingState) {
+        state.partitioned_at = Some(state.now);
+        let cut = if self.config.partition == Some(Partition::WithReplica) { 1 } else { 2 };
+        for follower in &mut state.followers[..cut] {
+            if follower.link != ModelLink::Up {
+                continue;
+            }
+            follower.link = ModelLink::SilentSince(state.now);
+            // One that has missed the last write was failing before, perhaps by its own fault.
+            if follower.standing == Standing::Protected && state.confirmed == state.offset {
+                follower.standing = Standing::CutOff;
+            }
+        }
+    }
+
+    fn witness(&self, state: &CountingState) -> Witness {
+        if !self.config.has_sentinels || self.config.flaw == Some(CountingFlaw::IgnoresSentinels) {
+            return Witness::Nobody;
+        }
+        let silence = state.partitioned_at.map_or(Duration::ZERO, |at| state.now.since(at));
+        Witness::Sentinels {
+            since_heard: Some(silence),
+            longest_silence: silence,
+            is_failing_over: false,
+        }
+    }
+
+    fn judge(&self, state: &mut CountingState) {
+        let Writer::Answered { asked, sent, count } = state.writer else { return };
+        state.writer = Writer::Idle;
+        let wait =
+            Wait { asked, timeout: TIMEOUT, sent, round_trip: Duration::ZERO, count: Some(count) };
+        let witness = self.witness(state);
+        let reply = state.info();
+        let (verdict, warning) =
+            state.rule.judge(state.now, wait, &Listing::read(&reply), || witness);
+        state.record_seen();
+        if let Some(Warning::GaveUp(names)) = warning {
+            names.iter().for_each(|name| state.record_given_up(&name.to_string()));
+        }
+        let counted = state.rule.counted().len();
+        let is_confirmed = match self.config.flaw {
+            Some(CountingFlaw::TrustsNumber) => count >= counted,
+            Some(CountingFlaw::SubtractsLeadingTools) => {
+                count >= counted + usize::from(state.is_tool_leading())
+            }
+            Some(CountingFlaw::OneReplica) => count >= counted.min(1),
+            Some(CountingFlaw::IgnoresSentinels) | None => verdict == Verdict::Confirmed,
+        };
+        if is_confirmed {
+            state.confirmed = state.offset;
+        }
+    }
+}
+
+impl CountingState {
+    fn write(&mut self) {
+        self.offset += 1;
+        if self.rule.counted().len() == 0 {
+            self.confirmed = self.offset;
+        } else {
+            self.writer = Writer::Waiting { asked: self.rule.to_ask_for(), sent: self.now };
+        }
+    }
+
+    /// The number of connected followers that have all writes.
+    fn level(&self) -> usize {
+        let is_level = |it: &&ModelFollower| it.link != ModelLink::Gone && it.offset == self.offset;
+        self.followers.iter().filter(is_level).count()
+    }
+
+    fn is_tool_leading(&self) -> bool {
+        let tool = self.followers[TOOL];
+        tool.link != ModelLink::Gone
+            && self.followers[..TOOL].iter().all(|it| it.offset < tool.offset)
+    }
+
+    fn end_wait(&mut self, took: Duration) {
+        if let Writer::Waiting { asked, sent } = self.writer {
+            self.now = self.now + took;
+            self.writer = Writer::Answered { asked, sent, count: self.level() };
+        }
+    }
+
+    fn change(&mut self, index: usize, link: ModelLink) {
+        self.followers[index].link = link;
+        self.changes += 1;
+    }
+
+    /// The primary's reply to `INFO replication`.
+    fn info(&self) -> String {
+        let mut reply = format!("role:master\r\nmaster_repl_offset:{}\r\n", self.offset);
+        for (address, ModelFollower { offset, link, .. }) in ADDRESSES.iter().zip(self.followers) {
+            let lag = match link {
+                ModelLink::Up => 0,
+                ModelLink::SilentSince(since) => self.now.since(since).as_secs(),
+                ModelLink::Gone => continue,
+            };
+            let (ip, port) = address.split_once(':').expect("an address");
+            _ = write!(
+                reply,
+                "slave0:ip={ip},port={port},state=online,offset={offset},lag={lag}\r\n"
+            );
+        }
+        reply
+    }
+
+    /// Extends the promise to the replicas that a look has just shown level with the primary.
+    fn record_seen(&mut self) {
+        for follower in &mut self.followers {
+            let is_level = follower.link == ModelLink::Up && follower.offset == self.offset;
+            if is_level && follower.standing == Standing::Unseen {
+                follower.standing = Standing::Protected;
+            }
+        }
+    }
+
+    fn record_given_up(&mut self, name: &str) {
+        let Some(index) = ADDRESSES.iter().position(|address| *address == name) else { return };
+        let follower = &mut self.followers[index];
+        follower.standing = match (follower.standing, follower.link) {
+            (Standing::CutOff, _) => Standing::CutOff,
+            (_, ModelLink::Gone) => Standing::Unseen,
+            _ => Standing::HeldOff,
+        };
+    }
+
+    fn check_promotion(&self, index: usize) -> Result<(), Violation> {
+        let ModelFollower { offset, standing, .. } = self.followers[index];
+        if offset < self.confirmed {
+            let words =
+                format!("write {} was confirmed; {standing:?}, at {offset}", self.confirmed);
+            return Err(Violation::new(Kind::AcknowledgedButLost, words));
+        }
+        Ok(())
+    }
+}
+
+const ADDRESSES: [&str; 3] = ["a:1", "b:1", "tool:0"];
+const TOOL: usize = 2;
+
+/// The timeout of `WAIT`. After two in a row, a replica may be given up.
+const TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Enough writes to give up a replica, and to write twice afterwards.
+const MAX_WRITES: u8 = 4;
+
+/// The looks that follow no `WAIT`: a new client's first, and a later one.
+const MAX_LOOKS: u8 = 2;

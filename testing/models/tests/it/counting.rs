@@ -1,0 +1,91 @@
+//! The default rule about replicas: simpler ones that fail, and the conditions of its promise.
+
+use tenure_models::{
+    CountingConfig, CountingFlaw, Kind, Limits, Partition, Report, search_counting,
+};
+
+const ALL: Limits =
+    Limits { states: usize::MAX, liveness_every: 0, seeking: None, as_they_are: false };
+
+const REAL: CountingConfig = CountingConfig {
+    flaw: None,
+    partition: None,
+    has_sentinels: false,
+    has_tool: false,
+    promotes_any: false,
+    changes: 2,
+};
+
+const WITH_TOOL: CountingConfig = CountingConfig { has_tool: true, changes: 1, ..REAL };
+
+#[track_caller]
+fn assert_safe(config: CountingConfig) -> Report {
+    let report = search_counting(config, ALL);
+    println!("{config:?}: {report}");
+    assert!(report.found.is_none(), "{config:?}: {report}");
+    report
+}
+
+#[track_caller]
+fn assert_loses_a_write(config: CountingConfig) {
+    let seeking = Some(Kind::AcknowledgedButLost);
+    let report = search_counting(config, Limits { seeking, ..ALL });
+    println!("{config:?}: {report}");
+    assert!(report.found.is_some(), "{config:?}: {report}");
+}
+
+#[test]
+fn a_confirmed_write_is_at_each_replica_that_was_seen_and_not_given_up() {
+    for config in [REAL, WITH_TOOL] {
+        assert_safe(config).assert_sound_in_all_states(&[
+            "Look",
+            "Write",
+            "WaitReturns",
+            "WaitTimesOut",
+            "Judge",
+            "Replicate",
+            "FallSilent",
+            "HangUp",
+            "Promote",
+        ]);
+    }
+}
+
+#[test]
+fn a_replica_that_was_given_up_or_never_seen_may_lack_a_write() {
+    assert_loses_a_write(CountingConfig { promotes_any: true, ..REAL });
+}
+
+#[test]
+fn one_confirmation_of_two_is_too_few() {
+    assert_loses_a_write(CountingConfig { flaw: Some(CountingFlaw::OneReplica), ..REAL });
+}
+
+#[test]
+fn the_answer_to_wait_may_count_a_replica_that_was_given_up() {
+    let flaw = Some(CountingFlaw::TrustsNumber);
+    assert_loses_a_write(CountingConfig { flaw, changes: 0, ..REAL });
+}
+
+#[test]
+fn a_tool_that_is_only_level_with_one_replica_may_stand_in_for_the_other() {
+    let flaw = Some(CountingFlaw::SubtractsLeadingTools);
+    let report = search_counting(CountingConfig { flaw, ..WITH_TOOL }, ALL).to_string();
+    assert!(report.contains("Replicate(2)"), "{report}");
+}
+
+#[test]
+fn a_silent_partition_loses_nothing_at_one_address() {
+    assert_safe(CountingConfig { partition: Some(Partition::Silent), changes: 1, ..REAL });
+}
+
+#[test]
+fn only_sentinels_tell_other_partitions_from_the_fault_of_a_replica() {
+    for partition in [Partition::Reset, Partition::WithReplica].map(Some) {
+        let changes = if partition == Some(Partition::Reset) { 2 } else { 0 };
+        let watched = CountingConfig { partition, has_sentinels: true, changes, ..REAL };
+        assert_safe(watched);
+        let flaw = Some(CountingFlaw::IgnoresSentinels);
+        assert_loses_a_write(CountingConfig { flaw, ..watched });
+    }
+}
