@@ -198,6 +198,12 @@ pub(crate) enum NodeWarning {
     NumberAhead,
     /// The server evicts keys when its memory is full.
     Evicts,
+    /// A replica keeps failing to confirm writes, which go on without it.
+    ReplicaGivenUp,
+    /// The server has replicas, but its `WAIT` does not work.
+    NoWait,
+    /// The server's replicas keep delaying each write.
+    SlowReplicas,
 }
 
 /// Logs and counts a warning about a node. Each kind has its own event name, and its own label in
@@ -234,6 +240,11 @@ pub(crate) fn node_warning(node: &str, warning: NodeWarning, error_text: &str) {
         }
         NodeWarning::Evicts => {
             warn!("evicts", "the server may evict locks when its memory is full");
+        }
+        NodeWarning::ReplicaGivenUp => warn!("replica_given_up", "writes go on without a replica"),
+        NodeWarning::NoWait => warn!("no_wait", "the client cannot wait for the server's replicas"),
+        NodeWarning::SlowReplicas => {
+            warn!("slow_replicas", "each write waits for slow replicas");
         }
     }
 }

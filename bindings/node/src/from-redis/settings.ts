@@ -156,8 +156,8 @@ function settings(middle: string, connection: Connection, options: Fields): Redi
   const { username } = connection;
   const login = credentials === undefined ? loginOf(connection) : { username, credentials };
   const scheme = tls === undefined ? "redis" : "rediss";
-  const count = Number(digits("replicas", connection.replicas, 0));
-  const replicas = count === 0 ? undefined : count;
+  const count = connection.replicas;
+  const replicas = isSet(count) ? Number(digits("replicas", count, 0)) : undefined;
   return {
     address: `${scheme}${middle}db=${digits("database", connection.database, 0)}`,
     options: whichAreSet({ ...options, ...login, replicas, eviction, tls }),

@@ -16,6 +16,8 @@ pub struct SlotMap {
     nodes: Vec<HostPort>,
     /// The ids of the nodes, which identify the cluster wherever its nodes move.
     ids: BTreeSet<String>,
+    /// The indexes of the primaries for which the map lists no replica.
+    alone: BTreeSet<u16>,
 }
 
 impl Default for SlotMap {
@@ -24,6 +26,7 @@ impl Default for SlotMap {
             owners: vec![NOBODY; Slot::COUNT.into()].into(),
             nodes: Vec::new(),
             ids: BTreeSet::new(),
+            alone: BTreeSet::new(),
         }
     }
 }
@@ -46,6 +49,7 @@ impl SlotMap {
             for replica in replicas.iter().filter_map(|replica| node(replica, answering_host)) {
                 map.index_of(replica);
             }
+            map.alone.extend(replicas.is_empty().then_some(owner));
             map.ids.extend(replicas.iter().chain([primary]).filter_map(id));
         }
         Some(map)
@@ -69,6 +73,13 @@ impl SlotMap {
     #[must_use]
     pub fn is_primary(&self, node: &HostPort) -> bool {
         self.position(node).is_some_and(|index| self.owners.contains(&index))
+    }
+
+    /// Whether this node is a primary without a working replica. A map leaves out a replica that
+    /// most primaries have declared failed.
+    #[must_use]
+    pub fn has_no_replica(&self, node: &HostPort) -> bool {
+        self.position(node).is_some_and(|index| self.alone.contains(&index))
     }
 
     /// Whether a node has the same slots in both maps.
@@ -186,8 +197,10 @@ mod tests {
         assert_eq!(owners, ["a:1", "seed:3", "seed:4", "10.0.0.9:5", "", ""]);
         let replica = HostPort::new("replica", 2).unwrap();
         assert!(map.nodes().contains(&replica) && !map.is_primary(&replica));
+        assert!(map.has_no_replica(&HostPort::new("seed", 3).unwrap()));
+        assert!(!map.has_no_replica(&HostPort::new("a", 1).unwrap()));
         map.set_owner(Slot::new(0).unwrap(), replica.clone());
-        assert!(map.is_primary(&replica));
+        assert!(map.is_primary(&replica) && !map.has_no_replica(&replica));
     }
 
     #[test]

@@ -79,8 +79,8 @@ pub(crate) struct ServerAddress {
     /// Where the server listens. For a cluster or sentinels, this is the first listed host.
     pub(crate) place: Endpoint,
     pub(crate) topology: Topology,
-    /// How many replicas must acknowledge a grant or a renewal.
-    pub(crate) replicas: u32,
+    /// How many replicas must acknowledge a write; `None` for those that the client has seen.
+    pub(crate) replicas: Option<u32>,
     /// The cluster's or sentinels' address from which this one was derived; `None` if the user has
     /// written this very address.
     pub(crate) origin: Option<Origin>,

@@ -138,8 +138,8 @@ fn server(
         Some(_) => return Err("`eviction` must be `accept`, or be left out".into()),
     };
     let replicas = match settings.get("replicas").map(str::parse::<u16>) {
-        None => 0,
-        Some(Ok(replicas)) => replicas.into(),
+        None => None,
+        Some(Ok(replicas)) => Some(replicas.into()),
         Some(Err(_)) => return Err("`replicas` must be a number, such as `replicas=1`".into()),
     };
     let login = login_of(login, settings, common, &mut warnings)?.map(Arc::new);

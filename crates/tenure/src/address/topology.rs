@@ -72,7 +72,7 @@ impl fmt::Display for Topology {
 /// Checks that an address may be a member of a quorum.
 pub(super) fn may_vote(server: &ServerAddress) -> Result<(), ConfigError> {
     let reason = match server.topology {
-        Topology::Single if server.replicas == 0 => return Ok(()),
+        Topology::Single if matches!(server.replicas, None | Some(0)) => return Ok(()),
         Topology::Single => "`replicas` has no effect in a quorum, which needs no replicas",
         Topology::Cluster(_) => {
             "a cluster cannot be part of a quorum; write its nodes behind one scheme, and no \

@@ -75,7 +75,7 @@ async fn of_node(OpenedNode { node, backend }: OpenedNode, protocol: ProtocolKin
     let warnings = address.warnings.iter().map(named).collect();
     Facts {
         setup,
-        acknowledged: address.replicas.into(),
+        acknowledged: address.replicas.unwrap_or(0).into(),
         warnings,
         servers,
         sentinels,

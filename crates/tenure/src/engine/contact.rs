@@ -4,7 +4,7 @@ use std::cell::Cell;
 
 use tenure_core::Quorum;
 
-use crate::error::{NodeError, NodeErrorKind};
+use crate::error::{NodeError, NodeErrorKind, Remedy};
 
 /// Whether the client has ever reached its servers. Until then, a wrong address is more likely than
 /// an outage, so even a wait without a limit gives up. Afterwards such a wait outlasts every
@@ -38,20 +38,20 @@ impl Contact {
 }
 
 /// Whether the error shows that the address is right: it comes from a lock server that cannot grant
-/// locks for now. A replica's refusal is excluded, since the address should be the primary's. A
-/// grant that too few replicas acknowledged is excluded too, since `?replicas=N` may ask for too
-/// many.
+/// locks for now. A replica's refusal is excluded, since the address should be the primary's. Too
+/// few acknowledgements for `?replicas=N` are excluded too, since that may ask for too many.
 fn is_from_lock_server(error: &NodeError) -> bool {
     use NodeErrorKind as Kind;
-    matches!(
-        error.kind(),
-        Kind::Busy
-            | Kind::CannotSave
-            | Kind::Down
-            | Kind::Loading
-            | Kind::Migrating
-            | Kind::NoReplicas
-            | Kind::OutOfMemory
-            | Kind::TooManyClients
-    )
+    error.remedy() == Remedy::AwaitReplicas
+        || matches!(
+            error.kind(),
+            Kind::Busy
+                | Kind::CannotSave
+                | Kind::Down
+                | Kind::Loading
+                | Kind::Migrating
+                | Kind::NoReplicas
+                | Kind::OutOfMemory
+                | Kind::TooManyClients
+        )
 }

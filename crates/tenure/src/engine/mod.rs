@@ -58,6 +58,7 @@ mod release;
 mod request;
 mod run_loop;
 mod status;
+mod unconfirmed;
 
 use std::{
     fmt, io,
@@ -89,7 +90,7 @@ pub(crate) use self::{
 use crate::{
     address::Address,
     error::{ConfigError, InspectError, NodeError},
-    node::{DataAttempt, DataReply, EngineTask, KeySpace, NodeAccess},
+    node::{DataAttempt, DataReply, EngineTask, KeySpace, NodeAccess, Owner},
     report::NodeReport,
     runtime::{busy_poll, quiet::Work, task},
 };
@@ -102,14 +103,23 @@ pub(crate) struct Engine(Arc<Inner>);
 #[derive(Clone)]
 pub(crate) struct WeakEngine(Weak<Inner>);
 
+/// Which replicas a client wants to confirm its commits. A greater value takes precedence.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Demand {
+    /// Those that the client has seen.
+    Counted,
+    /// As many as its address says.
+    Fixed(u32),
+}
+
 struct Inner {
     /// The addresses of the servers, without user and password.
     servers: Vec<String>,
     protocol: ProtocolKind,
     /// Whether each lock is on one Redis primary.
     has_one_primary: bool,
-    /// How many replicas must acknowledge a write.
-    replicas: u32,
+    /// The number of replicas in the address of the one primary.
+    replicas: Option<u32>,
     /// Which keys a script may use together. Cached once the servers are known not to be behind a
     /// sharding proxy.
     key_space: OnceLock<KeySpace>,
@@ -196,12 +206,16 @@ impl Engine {
         self.0.has_one_primary
     }
 
-    pub(crate) fn replicas(&self) -> u32 {
-        self.0.replicas
+    /// Which replicas must confirm a commit; `None` if there are certainly none.
+    pub(crate) fn demand(&self) -> Option<Demand> {
+        match self.0.replicas {
+            Some(count) => (count > 0).then_some(Demand::Fixed(count)),
+            None => self.0.inbox.status.has_met_replica().then_some(Demand::Counted),
+        }
     }
 
-    /// The name of the lock's primary, as far as the engine knows without asking.
-    pub(crate) async fn owner_of(&self, key: &LockKey) -> Option<Arc<str>> {
+    /// The lock's primary, as far as the engine knows without asking.
+    pub(crate) async fn owner_of(&self, key: &LockKey) -> Option<Owner> {
         let key = key.clone();
         self.with_nodes(async move |access: NodeAccess| access.nodes.first()?.node.owner_of(&key))
             .await?
@@ -217,10 +231,12 @@ impl Engine {
         let ask = async move |access: NodeAccess| {
             let node = access.nodes.into_iter().next()?.node;
             let key = touch.key.clone();
-            let answer = node.ask(touch, limits::MAX_LIMIT).await;
+            let ask = || node.ask(touch.clone(), limits::MAX_LIMIT);
+            let answer = unconfirmed::until_confirmed(&access.timers, ask).await;
             // An answer always comes from the lock's current primary, so check that this is
             // `owner`.
-            Some(answer.map(|has_receipt| has_receipt && node.owner_of(&key) == Some(owner)))
+            let is_owner = node.owner_of(&key).is_some_and(|now| now.name == owner);
+            Some(answer.map(|has_receipt| has_receipt && is_owner))
         };
         self.with_nodes(ask).await?
     }
@@ -361,7 +377,7 @@ impl Inner {
         let has_one_primary = matches!(nodes.as_slice(), [Address::Server(_)]);
         let replicas = match nodes.as_slice() {
             [Address::Server(server)] => server.replicas,
-            _ => 0,
+            _ => None,
         };
         let setup = Setup { nodes, protocol, commands, inbox: inbox.downgrade(), end };
         let thread = std::thread::current().id();

@@ -13,6 +13,8 @@ pub(crate) struct EngineStatus {
     alive: AtomicBool,
     /// Whether the client's close has begun. The engine outlasts it if work is still running.
     closed: AtomicBool,
+    /// Whether the engine has ever counted a replica. Until then, a commit need not ask it.
+    has_met_replica: AtomicBool,
     /// The process that started the engine. A forked child has a copy of the memory, but no engine
     /// thread.
     process: Process,
@@ -30,7 +32,15 @@ impl EngineStatus {
         let alive = AtomicBool::new(true);
         let process = Process::current();
         let closed = AtomicBool::new(false);
-        Arc::new(Self { alive, closed, process, pulse: Arc::default(), open: Arc::default(), work })
+        Arc::new(Self {
+            alive,
+            closed,
+            has_met_replica: AtomicBool::new(false),
+            process,
+            pulse: Arc::default(),
+            open: Arc::default(),
+            work,
+        })
     }
 
     /// Whether the engine runs, and in this process.
@@ -49,6 +59,14 @@ impl EngineStatus {
 
     pub(super) fn end(&self) {
         self.alive.store(false, Ordering::Release);
+    }
+
+    pub(super) fn record_replica(&self) {
+        self.has_met_replica.store(true, Ordering::Release);
+    }
+
+    pub(super) fn has_met_replica(&self) -> bool {
+        self.has_met_replica.load(Ordering::Acquire)
     }
 
     /// Whether this is the process that started the engine.

@@ -14,6 +14,9 @@ pub(crate) enum Remedy {
     Repeat,
     /// Time must pass.
     Wait,
+    /// The counted replicas must confirm, or be given up. Even a call that does not wait is
+    /// repeated for a few seconds.
+    AwaitReplicas,
     /// A new connection may lead to a server that can handle the request, such as a new primary.
     Reconnect,
     /// Somebody must replace a password or a certificate, which the client then reads by itself.
@@ -83,7 +86,10 @@ impl Remedy {
 
     /// Whether the failure lasts until a person changes a setting or the credentials.
     pub(super) const fn needs_somebody(self) -> bool {
-        !matches!(self, Self::AskAgain | Self::Repeat | Self::Wait | Self::Reconnect)
+        !matches!(
+            self,
+            Self::AskAgain | Self::Repeat | Self::Wait | Self::AwaitReplicas | Self::Reconnect
+        )
     }
 
     /// Whether the connection that got this error must be replaced. That includes login errors,

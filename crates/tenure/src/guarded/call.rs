@@ -6,6 +6,7 @@ use tenure_core::{LockKey, LossReason, Shown, Timestamp, Ttl, wire};
 
 use super::{
     colocation::{ONE_TAG, check_colocation},
+    confirmer::Confirmer,
     leases::{Leases, digest, invalid, refuse, unavailable},
     receipt::CommitReceipt,
 };
@@ -89,8 +90,7 @@ impl GuardedCall {
         for lease in leases.all() {
             keys.extend([lease.key().as_bytes().to_vec(), wire::fence_key(lease.key())]);
         }
-        let receipt =
-            if is_commit { Some(CommitReceipt::new(&leases, &lock).await?) } else { None };
+        let receipt = is_commit.then(|| CommitReceipt::new(&lock)).transpose()?;
         keys.extend(receipt.iter().map(CommitReceipt::key));
         Ok(Self { leases, lock, keys, arguments, receipt, migration_end: OnceLock::new() })
     }
@@ -110,19 +110,19 @@ impl GuardedCall {
         self.receipt.is_some()
     }
 
-    /// Turns the reply to a commit into its result. With `?replicas=N`, it first waits for the
-    /// replicas, unless `is_replicated` says that they have the commit already.
+    /// Turns the reply to a commit into its result. With a `confirmer`, it first waits for the
+    /// replicas.
     pub(super) async fn committed(
         &self,
         reply: &[u8],
-        is_replicated: bool,
+        confirmer: Option<&Confirmer>,
     ) -> Result<(), GuardError> {
         let Some(receipt) = &self.receipt else { return Ok(()) };
         receipt.check_age()?;
         // Wait for the replicas even if a command has failed, since `CommandFailed` tells the
         // caller that the commands before it were applied.
-        if !is_replicated {
-            receipt.await_replicas().await.map_err(|why| self.unknown(&why))?;
+        if let Some(confirmer) = confirmer {
+            confirmer.confirm(receipt).await.map_err(|why| self.unknown(&why))?;
         }
         if reply.is_empty() {
             return Ok(());

@@ -6,6 +6,7 @@ use tenure_core::{Backoff, Shown, Timestamp, script::Answer};
 
 use super::{
     call::{GuardedCall, code_and_error_text},
+    confirmer::Confirmer,
     leases::{invalid, unavailable},
     receipt::CommitReceipt,
 };
@@ -24,7 +25,8 @@ pub(super) struct Delivery<'a> {
     /// Whether a commit may have been applied: an attempt is under way, has run, or has ended
     /// without an answer.
     may_have_written: bool,
-    is_replicated: bool,
+    /// Where the replicas have yet to confirm the commit.
+    confirmer: Option<Confirmer>,
     has_missed_grant: bool,
     began: Timestamp,
 }
@@ -41,13 +43,13 @@ impl<'a> Delivery<'a> {
             send_by: now + call.time_limit().min(CommitReceipt::TTL / 2),
             deadline: now + call.time_limit(),
             needs_new_connection: false,
-            replicas: call.receipt.as_ref().map_or(0, |receipt| receipt.replicas),
+            wants_wait: false,
         };
         Ok(Self {
             call,
             attempt,
             may_have_written: false,
-            is_replicated: false,
+            confirmer: None,
             has_missed_grant: false,
             began: now,
         })
@@ -59,20 +61,25 @@ impl<'a> Delivery<'a> {
         self.may_have_written
     }
 
-    /// Whether the reply to the commit already showed that enough replicas have it.
-    pub(super) const fn is_replicated(&self) -> bool {
-        self.is_replicated
+    /// Where the replicas must confirm the commit, unless its reply has shown that they have it.
+    pub(super) const fn confirmer(&self) -> Option<&Confirmer> {
+        self.confirmer.as_ref()
     }
 
     pub(super) async fn run(&mut self) -> Result<Answer, GuardError> {
         let mut backoff = Backoff::new(MIN_PAUSE, MAX_PAUSE);
         loop {
+            // Look for the primary before each copy that would be the first to run, so that a
+            // commit that follows its slot to another server is confirmed there.
+            if self.call.is_commit() && !self.may_have_written {
+                self.confirmer = Confirmer::of(&self.call.leases, &self.call.lock).await?;
+            }
             let engine = self.engine()?;
             let error = match self.send(&engine).await {
                 None => return Err(self.closed()),
                 Some(Ok(DataReply::Value(value))) => return Ok(value),
                 Some(Ok(DataReply::Replicated(value))) => {
-                    self.is_replicated = true;
+                    self.confirmer = None;
                     return Ok(value);
                 }
                 Some(Ok(DataReply::TooLarge)) => return Err(self.too_large()),
@@ -111,12 +118,9 @@ impl<'a> Delivery<'a> {
     /// Makes one attempt, and records whether it may have written.
     async fn send(&mut self, engine: &Engine) -> Option<Result<DataReply, NodeError>> {
         let before = self.may_have_written;
-        if before {
-            // An earlier attempt may have written, so send no `WAIT`. A resent commit that finds
-            // its receipt writes nothing, and `WAIT` would then succeed even if no replica has the
-            // commit.
-            self.attempt.replicas = 0;
-        }
+        // Send no `WAIT` if an earlier attempt may have written. A resent commit that finds its
+        // receipt writes nothing, and `WAIT` would then succeed even if no replica has the commit.
+        self.attempt.wants_wait = !before && self.confirmer().is_some_and(|it| it.is_of(engine));
         self.may_have_written = self.call.is_commit();
         let answer = engine.send_data(self.attempt.clone()).await?;
         self.attempt.needs_new_connection = false;

@@ -8,6 +8,7 @@
 mod call;
 mod colocation;
 mod command;
+mod confirmer;
 mod data;
 mod delivery;
 mod guards;

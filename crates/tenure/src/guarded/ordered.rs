@@ -87,7 +87,7 @@ pub async fn commit_data(leases: &Leases, commands: Vec<Vec<Vec<u8>>>) -> Result
     // the next commit begins.
     let mut running = RunningCommit { leases, delivery: Delivery::new(&call)?, is_known: false };
     let result = match running.delivery.run().await? {
-        Answer::Bytes(reply) => call.committed(&reply, running.delivery.is_replicated()).await,
+        Answer::Bytes(reply) => call.committed(&reply, running.delivery.confirmer()).await,
         _ => Err(call.unknown("the reply is no string")),
     };
     running.is_known = !matches!(result, Err(GuardError::Unavailable { .. }));

@@ -51,7 +51,7 @@ pub(super) async fn commit(
     commands: &Pipeline,
 ) -> Result<(), GuardError> {
     let commands = commands.cmd_iter().map(words).collect();
-    let call = RedisCall::new(GuardedCall::commit(leases.clone(), commands).await?);
+    let call = RedisCall::of_commit(GuardedCall::commit(leases.clone(), commands).await?).await?;
     match send(&call, connection).await? {
         Value::BulkString(reply) => call.committed(&reply).await,
         other => Err(call.call.unknown(&format!("unexpected reply: {other:?}"))),

@@ -10,6 +10,7 @@ use tenure_core::{Shown, script::GUARDED};
 
 use super::{
     call::{GuardedCall, without_prefix, word},
+    confirmer::Confirmer,
     leases::{Leases, unavailable},
 };
 use crate::{
@@ -26,11 +27,18 @@ pub struct RedisCall {
     pub(super) call: GuardedCall,
     /// Whether to send the script's text with `EVAL`, because the server has not cached it.
     needs_text: AtomicBool,
+    /// Where the replicas must confirm a commit.
+    confirmer: Option<Confirmer>,
 }
 
 impl RedisCall {
     pub(super) const fn new(call: GuardedCall) -> Self {
-        Self { call, needs_text: AtomicBool::new(false) }
+        Self { call, needs_text: AtomicBool::new(false), confirmer: None }
+    }
+
+    pub(super) async fn of_commit(call: GuardedCall) -> Result<Self, GuardError> {
+        let confirmer = Confirmer::of(&call.leases, &call.lock).await?;
+        Ok(Self { confirmer, ..Self::new(call) })
     }
 
     /// Prepares a read. `command` has the command's name, its key, and its other arguments.
@@ -57,7 +65,7 @@ impl RedisCall {
     ///
     /// Cancel safe: it changes nothing.
     pub async fn commit(leases: &[Lease], commands: Vec<Vec<Vec<u8>>>) -> Result<Self, GuardError> {
-        GuardedCall::commit(Leases::new(leases), commands).await.map(Self::new)
+        Self::of_commit(GuardedCall::commit(Leases::new(leases), commands).await?).await
     }
 
     /// The command to send: `EVALSHA` or `EVAL`, the script, the number of keys, the keys, and the
@@ -75,7 +83,7 @@ impl RedisCall {
         words
     }
 
-    /// Judges the reply to a commit. With `?replicas=N`, it also waits for the replicas.
+    /// Judges the reply to a commit. It also waits for the primary's replicas, if it has any.
     ///
     /// # Errors
     ///
@@ -86,7 +94,7 @@ impl RedisCall {
     /// If the future is dropped, the commit has run, but the replicas may not have it, so a
     /// failover may lose it.
     pub async fn committed(&self, reply: &[u8]) -> Result<(), GuardError> {
-        self.call.committed(reply, false).await
+        self.call.committed(reply, self.confirmer.as_ref()).await
     }
 
     /// Handles a failure of the request. `error` is either a server's error, beginning with its

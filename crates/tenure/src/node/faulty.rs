@@ -108,7 +108,7 @@ impl Node for FaultyNode {
         Rc::clone(&self.node).link(key)
     }
 
-    fn owner_of(&self, key: &LockKey) -> Option<Arc<str>> {
+    fn owner_of(&self, key: &LockKey) -> Option<super::Owner> {
         self.node.owner_of(key)
     }
 
@@ -116,8 +116,12 @@ impl Node for FaultyNode {
         self.node.sharding()
     }
 
-    fn needs_acknowledgement(&self) -> bool {
-        self.node.needs_acknowledgement()
+    fn on_replica(&self, callback: super::OnReplica) {
+        self.node.on_replica(callback);
+    }
+
+    fn record_grant(&self) {
+        self.node.record_grant();
     }
 
     fn in_use(&self) -> super::InUse {

@@ -113,6 +113,18 @@ pub(crate) trait Link: fmt::Debug {
         None
     }
 
+    /// Whether replicas must acknowledge a grant now, before it is valid. The client gets that
+    /// acknowledgement through a renewal.
+    fn needs_acknowledgement(&self) -> bool {
+        false
+    }
+
+    /// The error for a grant that the counted replicas have not confirmed; `None` unless the client
+    /// counts them itself.
+    fn unconfirmed(&self) -> Option<NodeError> {
+        None
+    }
+
     /// The measured round trip; zero before the first measurement.
     fn round_trip(&self) -> Duration {
         Duration::ZERO

@@ -66,6 +66,17 @@ pub(crate) type PendingData = Pending<DataReply>;
 /// a given key is affected.
 pub(crate) type OnMove = Box<dyn Fn(&dyn Fn(&LockKey) -> bool)>;
 
+/// A callback for when a primary first has a replica that must confirm writes.
+pub(crate) type OnReplica = Box<dyn FnOnce()>;
+
+/// The primary that has a lock.
+#[derive(Debug)]
+pub(crate) struct Owner {
+    pub(crate) name: Arc<str>,
+    /// Whether replicas must confirm its writes, or that is not known yet.
+    pub(crate) has_replicas: bool,
+}
+
 /// A node, which has one vote. It carries out each op at the server that has the op's lock. Used by
 /// the engine's thread only.
 pub(crate) trait Node: fmt::Debug {
@@ -117,9 +128,9 @@ pub(crate) trait Node: fmt::Debug {
     /// any of the node's servers.
     fn link(self: Rc<Self>, key: Option<&LockKey>) -> Rc<dyn Link>;
 
-    /// The name of the server that has this lock now, as far as the node knows; `None` if it knows
-    /// none, or is no server.
-    fn owner_of(&self, _key: &LockKey) -> Option<Arc<str>> {
+    /// The server that has this lock now, as far as the node knows; `None` if it knows none, or is
+    /// no server.
+    fn owner_of(&self, _key: &LockKey) -> Option<Owner> {
         None
     }
 
@@ -129,11 +140,12 @@ pub(crate) trait Node: fmt::Debug {
         None
     }
 
-    /// Whether replicas must acknowledge a grant before it is valid. The client gets that
-    /// acknowledgement through a renewal.
-    fn needs_acknowledgement(&self) -> bool {
-        false
-    }
+    /// Sets what to call when the node first counts a replica.
+    fn on_replica(&self, _callback: OnReplica) {}
+
+    /// Records that a caller has got a lock. From then on, a missing permission to wait for
+    /// replicas is only a warning, since the program may depend on its locks.
+    fn record_grant(&self) {}
 
     /// Returns a guard that the caller keeps for as long as it holds a lease or acquires one.
     /// Meanwhile the node watches for failovers, and replaces a connection that has ended.

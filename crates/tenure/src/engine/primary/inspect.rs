@@ -15,6 +15,7 @@ use crate::{
         ops::{self, Recipient as _, StoredRecord},
         protocol::{Answering, Inspecting, blank_report},
         quorum,
+        unconfirmed::until_confirmed,
     },
     error::{NodeError, NodeErrors},
     report::NodeReport,
@@ -57,7 +58,7 @@ impl Inspecting for PrimaryProtocol {
     ) -> Answering<Vec<NodeReport>> {
         let policy = self.adapt(Policy::default());
         let trial = key.clone().zip(trial).map(|(key, it)| ops::Release::new(key, it, policy));
-        let ttl = self.trial_ttl();
+        let ttl = self.trial_ttl(key.as_ref());
         let probe = trial.as_ref().map_or(ops::Probe::CLOCK, |it| ops::Probe::trial(it, ttl, None));
         let answer = self.node.ask(probe, MAX_LIMIT);
         let inspect = key.clone().map(|key| ops::Inspect { key, allow_stale: false });
@@ -68,9 +69,9 @@ impl Inspecting for PrimaryProtocol {
             let mut acknowledgement = Ok(true);
             if let Some(release) = trial {
                 if answer.is_ok() {
-                    acknowledgement = primary.acknowledge_trial(&release).await;
+                    acknowledgement = primary.acknowledge_trial(&release, ttl).await;
                 }
-                answer = primary.end_trial(release, answer).await;
+                answer = primary.end_trial(release, ttl, answer).await;
             }
             let node = &primary.node;
             let mut report = blank_report(node, key.as_ref(), answer.is_ok(), MAX_LIMIT).await;
@@ -93,27 +94,29 @@ impl Inspecting for PrimaryProtocol {
 }
 
 impl PrimaryProtocol {
-    /// Returns the TTL for a trial acquisition: the shortest possible, unless the lock must last
-    /// until the renewal that replicas acknowledge.
-    fn trial_ttl(&self) -> Ttl {
-        if self.node.needs_acknowledgement() {
+    /// Returns the TTL for a trial acquisition: the shortest possible, unless the lock may have to
+    /// last until a renewal that replicas acknowledge.
+    fn trial_ttl(&self, key: Option<&LockKey>) -> Ttl {
+        let owner = key.and_then(|key| self.node.owner_of(key));
+        if owner.map_or_else(|| self.node.is_server(), |owner| owner.has_replicas) {
             return Ttl::new(MAX_LIMIT).unwrap_or(Ttl::MIN_TTL);
         }
         Ttl::MIN_TTL
     }
 
     /// Has replicas acknowledge a trial as they would a grant. `false` if it did not get the lock.
-    async fn acknowledge_trial(&self, trial: &ops::Release) -> Result<bool, NodeError> {
-        if !self.node.needs_acknowledgement() {
+    async fn acknowledge_trial(&self, trial: &ops::Release, ttl: Ttl) -> Result<bool, NodeError> {
+        if !self.link(&trial.key).needs_acknowledgement() {
             return Ok(true);
         }
         let renewal = RenewRequest {
             key: trial.key.clone(),
             token: trial.token.clone(),
-            ttl: self.trial_ttl(),
+            ttl,
             retention: None,
         };
-        let answer = self.node.ask(ops::RenewOne(renewal), MAX_LIMIT).await?;
+        let ask = || self.node.ask(ops::RenewOne(renewal.clone()), MAX_LIMIT);
+        let answer = until_confirmed(&self.context.timers, ask).await?;
         Ok(answer == RenewalAnswer::Renewed)
     }
 
@@ -121,9 +124,10 @@ impl PrimaryProtocol {
     async fn end_trial(
         self: &Rc<Self>,
         release: ops::Release,
+        ttl: Ttl,
         mut answer: Result<(), NodeError>,
     ) -> Result<(), NodeError> {
-        let expiry = clock::now() + self.trial_ttl().get();
+        let expiry = clock::now() + ttl.get();
         if answer.is_ok() {
             answer = self.node.ask(release.clone(), MAX_LIMIT).await.map(drop);
         }

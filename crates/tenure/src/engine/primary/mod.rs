@@ -15,7 +15,7 @@ mod release;
 mod renew;
 mod watch;
 
-use std::{cell::Cell, rc::Rc};
+use std::{cell::Cell, rc::Rc, sync::Arc};
 
 use tenure_core::LockKey;
 
@@ -66,6 +66,8 @@ impl Protocol for PrimaryProtocol {
             moves: Cell::default(),
             context,
         });
+        let status = Arc::clone(&primary.context.inbox.status);
+        node.on_replica(Box::new(move || status.record_replica()));
         let follower = Rc::downgrade(&primary);
         node.on_move(Box::new(move |has_moved| {
             let Some(primary) = follower.upgrade() else { return };

@@ -16,6 +16,7 @@ use crate::{
         limits::{MAX_LIMIT, op_limit},
         ops::{self, Recipient as _},
         protocol::Renewing,
+        unconfirmed::Repeats,
     },
     error::{ExtendError, NodeError, RevalidateError},
     node::batch::{self, Batch},
@@ -118,14 +119,18 @@ impl PrimaryProtocol {
 
     /// Raises the TTL of one lease now. `None` if it was released in the meantime.
     pub(super) async fn renew_now(&self, id: LeaseId, purpose: Purpose) -> Option<Verdict> {
-        let renewal = self.leases.renewal(id, purpose)?;
-        let limit = self.renewal_limit(&renewal);
-        let sent = clock::now();
-        let state = match self.node.ask(ops::RenewOne(renewal), limit).await {
-            Ok(answer) => KeyState::of_renewal(answer, &*self.node),
-            Err(error) => KeyState::Indeterminate(error),
-        };
-        self.apply_renewal(id, sent, purpose, state)
+        let mut repeats = Repeats::default();
+        loop {
+            let renewal = self.leases.renewal(id, purpose)?;
+            let limit = self.renewal_limit(&renewal);
+            let sent = clock::now();
+            let state = match self.node.ask(ops::RenewOne(renewal), limit).await {
+                Ok(answer) => KeyState::of_renewal(answer, &*self.node),
+                Err(error) if repeats.pause(&self.context.timers, sent, &error).await => continue,
+                Err(error) => KeyState::Indeterminate(error),
+            };
+            return self.apply_renewal(id, sent, purpose, state);
+        }
     }
 
     pub(super) fn renewal_limit(&self, renewal: &RenewRequest) -> Duration {

@@ -3,20 +3,27 @@
 use std::{
     cell::{Cell, RefCell},
     collections::BTreeSet,
+    fmt,
     rc::Rc,
     sync::Arc,
 };
 
 use super::credentials::CredentialThread;
-use crate::{clock::Timers, node::Sharding};
+use crate::{
+    clock::Timers,
+    node::{OnReplica, Sharding},
+};
 
-#[derive(Debug)]
 pub(super) struct NodeContext {
     pub(super) timers: Rc<Timers>,
     pub(super) credentials: Rc<CredentialThread>,
     pub(super) sharding: Sharding,
     /// Whether the node is a member of a quorum, and so must be a single server.
     pub(super) is_vote: bool,
+    /// Whether a caller has ever got a lock.
+    pub(super) has_granted: Cell<bool>,
+    /// What to call when a primary first has a replica to wait for.
+    pub(super) on_replica: Cell<Option<OnReplica>>,
     is_cluster: Cell<bool>,
     /// The names of the servers that have answered on any connection.
     answered: RefCell<BTreeSet<Arc<str>>>,
@@ -29,6 +36,8 @@ impl NodeContext {
             credentials: Rc::new(CredentialThread::new(timers)),
             sharding: Sharding::default(),
             is_vote,
+            has_granted: Cell::new(false),
+            on_replica: Cell::new(None),
             is_cluster: Cell::new(false),
             answered: RefCell::default(),
         })
@@ -51,5 +60,11 @@ impl NodeContext {
     pub(super) fn learn_cluster(&self) {
         self.is_cluster.set(true);
         self.sharding.discover();
+    }
+}
+
+impl fmt::Debug for NodeContext {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("NodeContext").field("is_vote", &self.is_vote).finish_non_exhaustive()
     }
 }

@@ -20,6 +20,7 @@ use super::{
     data::DataPool,
     directory::Directory,
     link::{Link, LinkCommand, LinkEvent, Notice, OpenLink, Purpose, RETRY_PAUSE},
+    replicas::ReplicaSet,
     request::{LinkId, Request},
     server::Server,
 };
@@ -42,6 +43,8 @@ pub(super) struct LinkHandle {
     /// The connections for guarded calls to the same server. They are closed when the link
     /// reconnects or is retired.
     pub(super) data: Rc<DataPool>,
+    /// The server's replicas, which its other link shares.
+    pub(super) replicas: Rc<ReplicaSet>,
     link: RefCell<Link>,
     /// Wakes the link's task after a command. `None` while that task runs.
     task: RefCell<Option<Waker>>,
@@ -64,13 +67,15 @@ impl LinkHandle {
         server: Server,
         context: &Rc<NodeContext>,
         directory: &Rc<Directory>,
+        replicas: Rc<ReplicaSet>,
         is_acknowledged: bool,
     ) -> Rc<Self> {
         let purpose = Purpose { is_acknowledged, is_vote: context.is_vote };
         Rc::new(Self {
             id,
-            link: RefCell::new(Link::new(id, server.clone(), purpose)),
-            data: DataPool::new(&server, context, directory),
+            link: RefCell::new(Link::new(id, server.clone(), purpose, Rc::clone(&replicas))),
+            data: DataPool::new(&server, context, directory, &replicas),
+            replicas,
             server,
             context: Rc::clone(context),
             task: RefCell::default(),
@@ -251,6 +256,12 @@ impl LinkHandle {
         self.server.why_unconnected()
     }
 
+    /// The error of a request that has timed out, if the link is waiting for counted replicas.
+    pub(super) fn blocking_replicas(&self) -> Option<NodeError> {
+        let error = node::Link::unconfirmed(self).filter(|_| self.read(Link::awaits_replicas))?;
+        Some(error.with_source("they have not answered in time"))
+    }
+
     /// Whether the server is slow, and has yet to answer a request that has timed out.
     pub(super) fn is_backlogged(&self) -> bool {
         self.read(|link| link.is_backlogged(clock::now()))
@@ -288,6 +299,14 @@ impl node::Link for LinkHandle {
 
     fn evicted_record(&self) -> Option<NodeError> {
         self.read(Link::evicted_record)
+    }
+
+    fn needs_acknowledgement(&self) -> bool {
+        self.replicas.must_confirm()
+    }
+
+    fn unconfirmed(&self) -> Option<NodeError> {
+        self.replicas.is_counted().then(|| self.replicas.unconfirmed())
     }
 
     fn notifies_waiters(&self) -> bool {

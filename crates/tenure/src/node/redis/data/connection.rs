@@ -10,15 +10,17 @@ use std::{
 
 use bytes::BytesMut;
 
-use super::request::{DataReply, QueuedAttempt, read_count, read_reply};
+use super::request::{DataReply, QueuedAttempt, out_of_step, read_reply};
 use crate::{
     clock,
     error::{NodeError, NodeErrorKind, Remedy},
     node::redis::{
         context::NodeContext,
         credentials::LoggedIn,
+        look::Look,
         plain_connection::PlainConnection,
-        resp::{self, Incoming},
+        replicas::ReplicaSet,
+        resp::Incoming,
         server::Server,
         socket::{self, History, Socket},
     },
@@ -68,6 +70,7 @@ impl DataConnection {
     pub(super) async fn exchange(
         &mut self,
         batch: &[QueuedAttempt],
+        replicas: &ReplicaSet,
     ) -> Result<Option<Vec<DataReply>>, NodeError> {
         let first_id = self.next_id;
         let mut out = BytesMut::new();
@@ -77,13 +80,16 @@ impl DataConnection {
             self.next_id += 1;
         }
         // Send `WAIT` only if all requests want it, since a stalled replica must not delay a read.
-        let replicas = batch.iter().map(|queued| queued.attempt.replicas).min().unwrap_or(0);
+        let wants_wait = batch.iter().all(|queued| queued.attempt.wants_wait);
         let scripts_size = out.len();
         let mut end_id = self.next_id;
-        if replicas > 0 {
-            resp::encode(&mut out, &[b"WAIT", replicas.to_string().as_bytes(), WAIT_MS]);
-            end_id += 1;
+        let mut wait = None;
+        if wants_wait && replicas.must_confirm() {
+            // Opening a connection takes a few round trips, so this errs towards no warning.
+            wait = Some(replicas.write_wait(clock::now(), WAIT_LIMIT, self.opening_time, &mut out));
+            end_id += 1 + u64::from(replicas.is_counted());
         }
+        let mut look = None;
         let wait_size = out.len() - scripts_size;
         let silence_limit = self.silence_limit(batch);
         let mut replies = Vec::with_capacity(batch.len());
@@ -104,10 +110,10 @@ impl DataConnection {
             };
             if id < self.next_id {
                 replies.push(read_reply(&self.server, id, incoming)?);
-            } else {
-                let count = read_count(&self.server, &incoming)?;
-                let answered = batch.iter().zip(replies);
-                replies = answered.map(|(queued, reply)| queued.confirm(reply, count)).collect();
+            } else if id > self.next_id {
+                look = Some(Look::read(&incoming, &self.server));
+            } else if !wait.as_mut().is_some_and(|wait| replicas.record_answer(wait, &incoming)) {
+                return Err(out_of_step(&self.server, "WAIT"));
             }
             // Fail if all requests are answered before they were completely sent. A server does
             // that when it refuses a request for its size, so pass on its error.
@@ -119,6 +125,11 @@ impl DataConnection {
             }
         }
         busy_poll::reply_read();
+        // An unconfirmed commit keeps its reply, and is then confirmed by its receipt.
+        let has_written = replies.iter().any(|reply| matches!(reply, DataReply::Value(_)));
+        if has_written && wait.is_some_and(|it| replicas.judge(clock::now(), it, look).is_ok()) {
+            replies = replies.into_iter().map(DataReply::confirmed).collect();
+        }
         Ok(Some(replies))
     }
 
@@ -185,7 +196,7 @@ fn poll_transfer(
 
 /// The timeout of `WAIT`. It is short because `WAIT` blocks its connection. If the replicas need
 /// longer, a separate step confirms the commit by its receipt.
-const WAIT_MS: &[u8] = b"100";
+const WAIT_LIMIT: Duration = Duration::from_millis(100);
 
 /// The number of bytes to transfer before yielding to renewals and timers, as on a link.
 const MAX_TURN: usize = 64 * 1_024;

@@ -11,7 +11,7 @@
 //! * Each reply of the script contains its request's id, but an error from the server itself does
 //!   not, and could be matched to the wrong request. So no reply is delivered before the whole
 //!   batch is answered.
-//! * With `?replicas=N`, one `WAIT` follows a batch that has only commits.
+//! * If replicas must confirm, one `WAIT` follows a batch that has only commits.
 //! * Nothing is resent here that may have run: the caller decides that.
 
 mod connection;

@@ -16,7 +16,10 @@ use super::{
 use crate::{
     clock,
     error::{NodeError, NodeErrorKind},
-    node::redis::{context::NodeContext, directory::Directory, link::Form, server::Server},
+    node::redis::{
+        context::NodeContext, directory::Directory, link::Form, replicas::ReplicaSet,
+        server::Server,
+    },
     runtime::task,
 };
 
@@ -26,6 +29,7 @@ pub(in crate::node::redis) struct DataPool {
     server: Server,
     context: Rc<NodeContext>,
     directory: Rc<Directory>,
+    replicas: Rc<ReplicaSet>,
     queue: RefCell<VecDeque<QueuedAttempt>>,
     /// A sender that wakes each idle connection, with the most recently used last. Dropping a
     /// sender closes its connection.
@@ -56,11 +60,13 @@ impl DataPool {
         server: &Server,
         context: &Rc<NodeContext>,
         directory: &Rc<Directory>,
+        replicas: &Rc<ReplicaSet>,
     ) -> Rc<Self> {
         Rc::new(Self {
             server: server.clone(),
             context: Rc::clone(context),
             directory: Rc::clone(directory),
+            replicas: Rc::clone(replicas),
             queue: RefCell::default(),
             idle: RefCell::default(),
             is_waking: Cell::new(false),
@@ -90,7 +96,7 @@ impl DataPool {
     ) -> Result<DataReply, NodeError> {
         // If a replica stalls, `WAIT` must not occupy the room that reads need.
         if self.is_half_full() {
-            attempt.replicas = 0;
+            attempt.wants_wait = false;
         }
         let deadline = attempt.deadline;
         let is_sent = Rc::new(Cell::new(false));
@@ -228,7 +234,7 @@ impl DataPool {
         }
         self.in_flight.update(|count| count + batch.len());
         self.dispatch();
-        let exchanged = self.unless_aborted(connection.exchange(&batch)).await;
+        let exchanged = self.unless_aborted(connection.exchange(&batch, &self.replicas)).await;
         self.in_flight.update(|count| count - batch.len());
         match exchanged {
             Some(Ok(Some(replies))) => {

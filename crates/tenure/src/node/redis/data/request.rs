@@ -57,8 +57,8 @@ pub(crate) struct DataAttempt {
     /// Whether the attempt needs a new connection, because the open ones may lead to a former
     /// primary.
     pub(crate) needs_new_connection: bool,
-    /// The number of replicas for a `WAIT` that follows the request; 0 for no `WAIT`.
-    pub(crate) replicas: u32,
+    /// Whether a `WAIT` behind the request would confirm it.
+    pub(crate) wants_wait: bool,
 }
 
 /// What is known to have become of a [`DataAttempt`].
@@ -79,6 +79,16 @@ pub(crate) enum DataReply {
     /// The request has reached no server, so it has not run. That holds even if the error, which
     /// may be that of a login, is marked as possibly applied.
     NotSent(NodeError),
+}
+
+impl DataReply {
+    /// Returns this reply as it is once the replicas have confirmed its batch.
+    pub(super) fn confirmed(self) -> Self {
+        match self {
+            Self::Value(value) => Self::Replicated(value),
+            reply => reply,
+        }
+    }
 }
 
 /// An attempt in a pool's queue, or in a batch.
@@ -114,17 +124,6 @@ impl QueuedAttempt {
         out.extend_from_slice(&request.bytes);
         put_number(out, id);
         put_number(out, if is_alone { MAX_DATA_SIZE } else { MAX_IN_BATCH });
-    }
-
-    /// Turns this attempt's `reply` into `Replicated` if the attempt asked for replicas, and the
-    /// `count` that `WAIT` returned is enough.
-    pub(super) fn confirm(&self, reply: DataReply, count: u32) -> DataReply {
-        match reply {
-            DataReply::Value(value) if (1..=count).contains(&self.attempt.replicas) => {
-                DataReply::Replicated(value)
-            }
-            reply => reply,
-        }
     }
 
     /// Gives the caller its reply, or returns a read that must be sent again, alone.
@@ -165,17 +164,7 @@ pub(super) fn read_reply(
     reply.ok_or_else(|| out_of_step(server, &format!("request {id}")))
 }
 
-/// Returns the number of replicas that `WAIT` reports. An error reply gives 0, so that the replies
-/// to the commits before it stay valid.
-pub(super) fn read_count(server: &Server, incoming: &Incoming) -> Result<u32, NodeError> {
-    match incoming {
-        Incoming::Reply(Answer::Int(count)) => Ok(u32::try_from(*count).unwrap_or(0)),
-        Incoming::Error(_) => Ok(0),
-        _ => Err(out_of_step(server, "WAIT")),
-    }
-}
-
-fn out_of_step(server: &Server, request: &str) -> NodeError {
+pub(super) fn out_of_step(server: &Server, request: &str) -> NodeError {
     let error = server.error(NodeErrorKind::Protocol).remedied_by(Remedy::Reconnect);
     error.with_source(format!("the reply is not to {request}"))
 }

@@ -2,7 +2,7 @@
 
 use std::{cell::RefCell, rc::Rc};
 
-use tenure_core::topology::HostPort;
+use tenure_core::{replicas::Witness, topology::HostPort};
 use tokio::sync::Notify;
 
 use super::{
@@ -95,6 +95,10 @@ impl Driver {
 
     pub(super) fn latest(&self) -> Option<Finding> {
         self.view.borrow().latest().cloned()
+    }
+
+    pub(super) fn witness_of(&self, primary: &HostPort) -> Witness {
+        self.view.borrow().witness_of(clock::now(), primary)
     }
 
     pub(super) fn required_proof(&self, server: Option<&HostPort>) -> Option<Proof> {

@@ -13,7 +13,7 @@ mod view;
 
 use std::{cell::OnceCell, rc::Rc, sync::Arc};
 
-use tenure_core::topology::HostPort;
+use tenure_core::{replicas::Witness, topology::HostPort};
 
 pub(super) use self::view::Finding;
 use self::{driver::Driver, findings::Findings, questions::Asker, view::View};
@@ -91,6 +91,14 @@ impl Directory {
             driver.admit_request();
         }
         checked
+    }
+
+    /// What the sentinels or the cluster have lately said about the primary at this address.
+    pub(super) fn witness_of(&self, address: &ServerAddress) -> Witness {
+        match self.driver.get().zip(host_and_port(address)) {
+            Some((driver, primary)) => driver.witness_of(&primary),
+            None => Witness::Nobody,
+        }
     }
 
     /// Returns the driver, and starts it at the first call. Returns `None` for a single server,

@@ -5,7 +5,7 @@ use std::{pin::pin, rc::Rc, sync::Arc};
 use tenure_core::{
     Shown,
     script::Answer,
-    topology::{Health, HostPort, Monitored, Opinion, SlotMap},
+    topology::{Health, Hearing, HostPort, Monitored, Opinion, SlotMap},
 };
 
 use super::view::{Ask, Peers, PrimaryReport, Question, Reply, Source, Standing};
@@ -247,12 +247,12 @@ async fn read_primary(
     let opinion = Opinion::read(&master, &address).ok_or_else(|| error(NodeErrorKind::Protocol))?;
     Ok(match Monitored::read(&master) {
         Some(primary) if primary.address == opinion.primary => {
-            PrimaryReport { opinion, health: primary.health, run_id: primary.id }
+            let hearing = Hearing::read(clock::now(), &master);
+            PrimaryReport { opinion, health: primary.health, run_id: primary.id, hearing }
         }
         // For a second after a failover, the sentinel that led it still describes the old primary
-        // in `SENTINEL MASTER`. That health and run id do not apply to the new primary, so leave
-        // them out.
-        _ => PrimaryReport { opinion, health: Health::Disconnected, run_id: None },
+        // in `SENTINEL MASTER`. Those details do not apply to the new primary, so leave them out.
+        _ => PrimaryReport { opinion, health: Health::Disconnected, run_id: None, hearing: None },
     })
 }
 

@@ -6,7 +6,6 @@ use std::{collections::VecDeque, mem, sync::Arc};
 use bytes::BytesMut;
 use tenure_core::{Timestamp, script::Answer};
 
-use super::looks::Look;
 use crate::{
     error::NodeError,
     node::{
@@ -15,6 +14,7 @@ use crate::{
         redis::{
             fault,
             handshake::{Handshake, Hello, Mode, Opening},
+            look::{Look, Scope},
             resp::{self, Incoming},
             server::Server,
         },
@@ -120,7 +120,7 @@ impl Greeting {
     fn ask_info(&mut self, out: &mut BytesMut) {
         self.is_info_due = false;
         self.send(Step::Info, &[b"INFO", b"server"], out);
-        Look::ask(out);
+        Look::ask(Scope::All, out);
         self.expected.push_back(Step::Look);
     }
 

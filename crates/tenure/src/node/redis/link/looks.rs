@@ -4,11 +4,9 @@
 //! so it costs no round trip, and is answered before that request. Each rule that needs `INFO` says
 //! in `look_before` when a look is due, and gets the reply in `record_look`.
 
-use bytes::BytesMut;
 use tenure_core::{
     Op, Reply, Timestamp,
     eviction::{Eviction, Pressure},
-    script::Answer,
 };
 
 use super::{Expected, Link, LinkState, OpenLink};
@@ -16,44 +14,10 @@ use crate::{
     error::{NodeError, NodeErrorKind, Remedy},
     event::{self, NodeWarning},
     node::redis::{
+        look::{Look, Scope},
         request::Request,
-        resp::{self, Incoming},
-        server::Server,
     },
 };
-
-/// The result of a look.
-#[derive(Debug)]
-pub(super) enum Look {
-    /// The reply, which is empty if the server hides `INFO` or was not asked.
-    Seen(String),
-    /// A transient error, which says nothing about the server.
-    Failed,
-}
-
-impl Default for Look {
-    fn default() -> Self {
-        Self::Seen(String::new())
-    }
-}
-
-impl Look {
-    /// Writes the command. It names no section, since Redis 6 accepts only one.
-    pub(super) fn ask(out: &mut BytesMut) {
-        resp::encode(out, &[b"INFO"]);
-    }
-
-    pub(super) fn read(reply: &Incoming, server: &Server) -> Self {
-        match reply {
-            // Skip what is not UTF-8, such as a part of the path of the server's configuration.
-            Incoming::Reply(Answer::Bytes(text)) => {
-                Self::Seen(text.utf8_chunks().map(|chunk| chunk.valid()).collect())
-            }
-            Incoming::Error(text) if server.refusal(text).is_retryable() => Self::Failed,
-            _ => Self::default(),
-        }
-    }
-}
 
 impl Link {
     pub(in crate::node::redis) fn eviction_policy(&self) -> Option<String> {
@@ -99,20 +63,37 @@ impl OpenLink<'_> {
             return;
         }
         let reads_job = matches!(request.op, Op::ReadRecord(_));
-        if self.link.heeded_eviction().is_some_and(|it| it.is_look_due(self.now, reads_job)) {
-            Look::ask(&mut self.session.out);
-            self.session.in_flight.push(Expected::Look);
+        let is_due = |eviction: &Eviction| eviction.is_look_due(self.now, reads_job);
+        let scope = if self.link.heeded_eviction().is_some_and(is_due) {
             self.session.is_looking = true;
-        }
+            Scope::All
+        } else if self.link.replicas.take_due_look(self.now) {
+            Scope::Replication
+        } else {
+            return;
+        };
+        Look::ask(scope, &mut self.session.out);
+        self.session.in_flight.push(Expected::Look { scope, sent: self.now });
     }
 
-    /// Whether the reply to a look is still to come.
+    /// Whether the reply to a look that shows evictions is still to come.
     pub(super) fn awaits_look(&self) -> bool {
         self.session.is_looking || !self.session.greeting.is_over()
     }
 
-    /// Gives a look to the rules, and logs a warning if it shows a new policy that evicts.
-    pub(super) fn record_look(&mut self, look: Look) {
+    /// Gives the rules a look that was sent at `sent`.
+    pub(super) fn record_look(&mut self, scope: Scope, sent: Timestamp, look: Look) {
+        if let Look::Seen(reply) = &look {
+            self.link.replicas.record_look(sent, reply);
+        }
+        // Evictions are judged at the link that takes locks, so that each warning comes once.
+        if scope == Scope::All && !self.link.purpose.is_acknowledged {
+            self.record_evictions(look);
+        }
+    }
+
+    /// Logs a warning if the look shows a new policy that evicts.
+    fn record_evictions(&mut self, look: Look) {
         self.session.is_looking = false;
         let LinkState { eviction, server, .. } = &mut *self.link;
         let Look::Seen(reply) = look else { return eviction.record_failed_look(self.now) };

@@ -33,6 +33,8 @@ mod tracking;
 use std::{
     collections::{BTreeSet, VecDeque},
     mem,
+    rc::Rc,
+    sync::Arc,
     time::Duration,
 };
 
@@ -51,7 +53,6 @@ use self::{
     greeting::{Accepted, Greeting, OldConnections},
     idleness::Idleness,
     in_flight::InFlight,
-    looks::Look,
     notifications::Notifications,
     replication::Replication,
     requests::Scripts,
@@ -65,6 +66,8 @@ pub(super) use self::{
 };
 use super::{
     handshake::{Mode, Opening},
+    look::{Look, Scope},
+    replicas::ReplicaSet,
     request::{LinkId, Request},
     resp::Incoming,
     server::Server,
@@ -99,6 +102,9 @@ pub(super) enum LinkCommand {
     AvoidSha1(Timestamp, String),
     /// Fail the unsent requests, except those that the next connection can still serve.
     FailUnsent(NodeError),
+    /// The other link to this address has met the server instance with this id. Replace a
+    /// connection that leads to another one.
+    Follow(Arc<str>),
     /// The server has no locks any longer, so open no further connection.
     Retire,
     /// End the connection, whatever is still unanswered.
@@ -117,6 +123,8 @@ pub(super) enum LinkEvent {
     TopologyInDoubt,
     /// The server has accepted a connection, after an earlier one had ended or failed.
     Reconnected,
+    /// A new connection has met the server instance with this id.
+    InstanceMet(Arc<str>),
     /// The server says that it is a node of a cluster.
     ClusterFound,
     /// The server refuses scripts with the keys of several locks.
@@ -166,8 +174,13 @@ pub(super) struct Link {
 
 impl Link {
     /// Creates a link without a connection.
-    pub(super) fn new(id: LinkId, server: Server, purpose: Purpose) -> Self {
-        Self { state: LinkState::new(id, server, purpose), session: None }
+    pub(super) fn new(
+        id: LinkId,
+        server: Server,
+        purpose: Purpose,
+        replicas: Rc<ReplicaSet>,
+    ) -> Self {
+        Self { state: LinkState::new(id, server, purpose, replicas), session: None }
     }
 
     pub(super) fn handle(&mut self, command: LinkCommand) {
@@ -220,6 +233,13 @@ impl Link {
                     } else {
                         state.fail(request, error.clone());
                     }
+                }
+            }
+            LinkCommand::Follow(instance) => {
+                if let Some(session) = &mut self.session {
+                    let own = session.greeting.server_info().id.as_ref();
+                    session.is_outdated |= own.is_some_and(|own| *own != instance);
+                    state.is_following |= session.is_outdated;
                 }
             }
             LinkCommand::Retire => {
@@ -305,6 +325,12 @@ impl Link {
         self.state.purpose.is_acknowledged
     }
 
+    /// Whether the connection is blocked by a `WAIT`.
+    pub(super) fn awaits_replicas(&self) -> bool {
+        let next = self.session.as_ref().and_then(|session| session.in_flight.iter().next());
+        matches!(next, Some(Expected::Acknowledgement))
+    }
+
     pub(super) fn is_retired(&self) -> bool {
         self.state.is_retired
     }
@@ -351,18 +377,22 @@ struct LinkState {
     old: OldConnections,
     facts: ServerFacts,
     eviction: Eviction,
+    replicas: Rc<ReplicaSet>,
     rtt: Rtt,
     /// When this process last resumed after being frozen or starved of CPU time.
     resumed: Timestamp,
     measurements: Measurements,
     /// Whether an earlier connection has ended, or an attempt to connect has failed.
     was_interrupted: bool,
+    /// Whether the next connection is due to [`LinkCommand::Follow`]. It then reports no instance,
+    /// or two links to a proxy with several servers would replace each other without end.
+    is_following: bool,
     is_retired: bool,
     must_hang_up: bool,
 }
 
 impl LinkState {
-    fn new(id: LinkId, server: Server, purpose: Purpose) -> Self {
+    fn new(id: LinkId, server: Server, purpose: Purpose, replicas: Rc<ReplicaSet>) -> Self {
         Self {
             id,
             server,
@@ -375,10 +405,12 @@ impl LinkState {
             old: OldConnections::default(),
             facts: ServerFacts::default(),
             eviction: Eviction::default(),
+            replicas,
             rtt: Rtt::default(),
             resumed: Timestamp::default(),
             measurements: Measurements::default(),
             was_interrupted: false,
+            is_following: false,
             is_retired: false,
             must_hang_up: false,
         }
@@ -405,10 +437,14 @@ struct Session {
     /// remain in a TLS buffer.
     is_flushed: bool,
     greeting: Greeting,
+    /// When the greeting was written.
+    began: Timestamp,
+    /// Whether the address leads to another server by now.
+    is_outdated: bool,
     /// When the server accepted the connection.
     accepted: Option<Timestamp>,
     in_flight: InFlight,
-    /// Whether `in_flight` has a look.
+    /// Whether `in_flight` has a look that shows evictions.
     is_looking: bool,
     last_answer: LastAnswer,
     idleness: Idleness,
@@ -429,6 +465,8 @@ impl Session {
             out,
             is_flushed: true,
             greeting,
+            began: now,
+            is_outdated: false,
             accepted: None,
             in_flight: InFlight::default(),
             is_looking: false,
@@ -466,7 +504,7 @@ enum Expected {
     /// `EXISTS` for this lock's key, which also measures how long an answer takes.
     Measurement(LockKey),
     /// `INFO`, for a look at the server.
-    Look,
+    Look { scope: Scope, sent: Timestamp },
     /// A login with new credentials.
     Login,
     /// A command about channels.
@@ -477,6 +515,8 @@ enum Expected {
     Asking,
     /// The `WAIT` that follows a batch of ops, and counts the replicas that have them.
     Acknowledgement,
+    /// The look behind that `WAIT`, which shows who those replicas are.
+    Confirmers,
     /// A command that tracks keys.
     Tracking(TrackingCommand),
 }
@@ -491,7 +531,8 @@ pub(super) struct OpenLink<'a> {
 /// How a connection ended.
 #[derive(Debug)]
 pub(super) enum ConnectionEnd {
-    /// The server refused the first commands. The next connection starts at once, in another way.
+    /// The next connection starts at once. Either the server refused the first commands, and it
+    /// starts in another way, or it checks whether the address still leads to this server.
     Reopen,
     /// The server could not be reached, or has refused the connection.
     NotAccepted(NodeError),
@@ -522,6 +563,10 @@ impl<'a> OpenLink<'a> {
     pub(super) fn check_not_given_up(&self) -> Result<(), NodeError> {
         if self.has_timed_out() || self.link.must_hang_up {
             return Err(self.link.server.error(NodeErrorKind::TimedOut));
+        }
+        if self.session.is_outdated {
+            let error = self.link.server.error(NodeErrorKind::Disconnected);
+            return Err(error.described_as("leads to another server now, as after a failover"));
         }
         if !self.session.greeting.has_resp3()
             && self.session.in_flight.is_empty()
@@ -670,7 +715,7 @@ impl<'a> OpenLink<'a> {
         } else {
             self.give_up_requests(&error, other_way.is_some());
         }
-        if other_way.is_some() {
+        if other_way.is_some() || self.session.replication.is_reopening() {
             return ConnectionEnd::Reopen;
         }
         match self.session.accepted {
@@ -759,7 +804,7 @@ impl<'a> OpenLink<'a> {
             if greeting.is_over() && greeting.final_refusal().is_none() {
                 let is_accepted = greeting.refusal().is_none();
                 let look = greeting.take_look();
-                self.record_look(look);
+                self.record_look(Scope::All, self.session.began, look);
                 if is_accepted {
                     self.accept();
                 }
@@ -794,12 +839,17 @@ impl<'a> OpenLink<'a> {
                 return self.handle_batch_reply(requests, id, incoming);
             }
             Expected::Acknowledgement => return self.handle_acknowledgement(&incoming),
+            Expected::Confirmers => {
+                return self.end_batch(Some(Look::read(&incoming, &self.link.server)));
+            }
             Expected::Tracking(command) => return self.handle_tracking(command, incoming),
             Expected::Role => {
                 self.check_test_message();
                 self.handle_role(&incoming);
             }
-            Expected::Look => self.record_look(Look::read(&incoming, &self.link.server)),
+            Expected::Look { scope, sent } => {
+                self.record_look(scope, sent, Look::read(&incoming, &self.link.server));
+            }
             Expected::Login => {
                 if let Incoming::Error(error_text) = incoming {
                     self.session.refused_login = Some(self.link.server.refusal(&error_text));
@@ -819,6 +869,11 @@ impl<'a> OpenLink<'a> {
         self.link.facts.record_instance(self.session.greeting.server_info());
         self.link.notify(Notice::StatusChanged);
         self.session.accepted = Some(self.now);
+        if !mem::take(&mut self.link.is_following)
+            && let Some(instance) = self.session.greeting.server_info().id.clone()
+        {
+            self.link.emit(LinkEvent::InstanceMet(instance));
+        }
         if self.link.was_interrupted {
             self.link.emit(LinkEvent::Reconnected);
         }

@@ -4,23 +4,23 @@
 //! `WAIT` covers only the writes of its own connection, and delays all later commands there. So a
 //! link that uses it sends one batch of requests at a time, followed by one `WAIT`.
 //!
-//! With `?replicas=N`, each primary has a second link for this. It carries renewals, records of
+//! A primary whose replicas must confirm has a second link for this. It carries renewals, records of
 //! runs and receipts of commits. Every grant is renewed over it before its caller gets the lock.
 
 use std::{mem, time::Duration};
 
-use bytes::BytesMut;
-use tenure_core::{LockKey, Op, Recorded, RenewalAnswer, Reply, script::Answer, wire};
+use tenure_core::{LockKey, Op, Recorded, RenewalAnswer, Reply, wire};
 
-use super::{Expected, OpenLink, Session};
+use super::{Expected, OpenLink};
 use crate::{
     error::{NodeError, NodeErrorKind},
     node::redis::{
         fault,
         handshake::Hello,
+        look::Look,
+        replicas::{OpenWait, Unconfirmed},
         request::Request,
         resp::{self, Incoming},
-        server::Server,
     },
 };
 
@@ -35,11 +35,17 @@ pub(super) struct Replication {
     /// The error by which the server has shown that it is a replica. The connection then sends
     /// nothing more, and ends after its last reply, so that no outcome stays unknown.
     demotion: Option<NodeError>,
+    /// Whether the connection ends only so that the next one shows where the address leads.
+    is_reopening: bool,
 }
 
 impl Replication {
     pub(super) fn demotion(&self) -> Option<&NodeError> {
         self.demotion.as_ref()
+    }
+
+    pub(super) const fn is_reopening(&self) -> bool {
+        self.is_reopening
     }
 
     pub(super) fn record_demotion(&mut self, error: NodeError) {
@@ -58,13 +64,17 @@ impl OpenLink<'_> {
         batch.retain(|request| !request.is_pointless());
         let Some(deadline) = batch.iter().map(|request| request.deadline).min() else { return };
         batch.into_iter().for_each(|request| self.send(request));
-        let Session { replication, out, in_flight, .. } = &mut *self.session;
-        replication.unacknowledged.wait(
-            self.link.server.address.replicas,
-            deadline.since(self.now),
-            out,
-        );
-        in_flight.push(Expected::Acknowledgement);
+        // Use only half of the time left, since the server may overrun the timeout by 100 ms. The
+        // caller then learns that replicas are missing, instead of just timing out.
+        let timeout = (deadline.since(self.now) / 2).clamp(MIN_LIMIT, MAX_LIMIT);
+        let round_trip = self.link.rtt.smoothed;
+        let wait =
+            self.link.replicas.write_wait(self.now, timeout, round_trip, &mut self.session.out);
+        self.session.replication.unacknowledged.wait = Some(wait);
+        self.session.in_flight.push(Expected::Acknowledgement);
+        if self.link.replicas.is_counted() {
+            self.session.in_flight.push(Expected::Confirmers);
+        }
     }
 
     /// Asks whether the server is still a primary. A demoted one keeps its connections, and with
@@ -107,18 +117,40 @@ impl OpenLink<'_> {
 
     /// Handles the answer to the `WAIT` that follows a batch.
     pub(super) fn handle_acknowledgement(&mut self, answer: &Incoming) -> Result<(), NodeError> {
-        let replies = self.session.replication.unacknowledged.take();
-        if let Err(error) = read(answer, &self.link.server) {
-            let requests = replies.into_iter().map(|(mut request, _)| {
-                // Mark a run's record as possibly written, since the primary has it although the
-                // replicas may not. A renewal needs no such mark: a longer TTL on the primary is
-                // harmless.
-                request.route.may_have_run |= matches!(request.op, Op::WriteRecord(_));
-                request
-            });
-            return self.fail_all(requests, error);
+        let wait = self.session.replication.unacknowledged.wait.as_mut();
+        if !wait.is_some_and(|wait| self.link.replicas.record_answer(wait, answer)) {
+            return Err(self.protocol_error("a reply of another kind than that to WAIT"));
         }
-        replies.into_iter().for_each(|(request, reply)| self.deliver(request, reply));
+        if self.link.replicas.is_counted() { Ok(()) } else { self.end_batch(None) }
+    }
+
+    /// Delivers or fails the replies of a batch, once its `WAIT` and any look behind that are
+    /// answered.
+    pub(super) fn end_batch(&mut self, look: Option<Look>) -> Result<(), NodeError> {
+        let Unacknowledged { replies, wait } =
+            mem::take(&mut self.session.replication.unacknowledged);
+        // A `WAIT` behind no write succeeds without any replica, and says nothing about them.
+        let Some(wait) = wait.filter(|_| !replies.is_empty()) else { return Ok(()) };
+        let Err(Unconfirmed { error, is_in_doubt }) =
+            self.link.replicas.judge(self.now, wait, look)
+        else {
+            replies.into_iter().for_each(|(request, reply)| self.deliver(request, reply));
+            return Ok(());
+        };
+        let requests = replies.into_iter().map(|(mut request, _)| {
+            // Mark a run's record as possibly written, since the primary has it although the
+            // replicas may not. A renewal needs no such mark: a longer TTL on the primary is
+            // harmless.
+            request.route.may_have_run |= matches!(request.op, Op::WriteRecord(_));
+            request
+        });
+        self.fail_all(requests, error)?;
+        // Open connections stay with a former primary, while its address may lead to the new one.
+        // Sentinels and clusters say so themselves.
+        if is_in_doubt && self.link.server.address.origin.is_none() && !self.is_cluster() {
+            self.session.replication.is_reopening = true;
+            return Err(self.link.server.error(NodeErrorKind::Disconnected));
+        }
         Ok(())
     }
 
@@ -147,7 +179,7 @@ impl OpenLink<'_> {
 
     /// Fails the requests whose replies were kept, since the connection has ended.
     pub(super) fn fail_unconfirmed(&mut self, error: &NodeError) {
-        let unacknowledged = self.session.replication.unacknowledged.take();
+        let unacknowledged = mem::take(&mut self.session.replication.unacknowledged).replies;
         let before_role = mem::take(&mut self.session.replication.before_role);
         for (request, _) in unacknowledged.into_iter().chain(before_role) {
             self.link.fail(request, error.clone());
@@ -155,8 +187,8 @@ impl OpenLink<'_> {
     }
 }
 
-/// Whether an op succeeds only once replicas have acknowledged it, if the address has
-/// `?replicas=N`.
+/// Whether an op succeeds only once replicas have acknowledged it, if its primary has any to wait
+/// for.
 pub(in crate::node::redis) const fn needs_acknowledgement(op: &Op) -> bool {
     matches!(op, Op::Renew(_) | Op::WriteRecord(_) | Op::TouchReceipt(_))
 }
@@ -165,24 +197,13 @@ pub(in crate::node::redis) const fn needs_acknowledgement(op: &Op) -> bool {
 #[derive(Debug, Default)]
 struct Unacknowledged {
     replies: Vec<(Request, Reply)>,
-    is_waiting: bool,
+    wait: Option<OpenWait>,
 }
 
 impl Unacknowledged {
     /// Whether the answer to a `WAIT` is still to come.
     fn is_waiting(&self) -> bool {
-        self.is_waiting
-    }
-
-    /// Writes `WAIT` after a batch whose first caller gives up after `time_left`.
-    fn wait(&mut self, replicas: u32, time_left: Duration, out: &mut BytesMut) {
-        // Use only half of the time left, since the server may overrun the timeout by 100 ms. The
-        // caller then learns that replicas are missing, instead of just timing out.
-        let limit = (time_left / 2).clamp(MIN_LIMIT, MAX_LIMIT);
-        let replicas = replicas.to_string();
-        let ms = limit.as_millis().to_string();
-        resp::encode(out, &[b"WAIT", replicas.as_bytes(), ms.as_bytes()]);
-        self.is_waiting = true;
+        self.wait.is_some()
     }
 
     /// Holds back a reply that reports a write until `WAIT` is answered. Returns any other reply,
@@ -193,39 +214,13 @@ impl Unacknowledged {
             Reply::Touched { has_receipt } => *has_receipt,
             reply => *reply == Reply::Recorded(Recorded::Written),
         };
-        if self.is_waiting && has_written {
+        if self.is_waiting() && has_written {
             self.replies.push((request, reply));
             return None;
         }
         Some((request, reply))
     }
-
-    /// Ends the batch, and returns its replies.
-    fn take(&mut self) -> Vec<(Request, Reply)> {
-        self.is_waiting = false;
-        mem::take(&mut self.replies)
-    }
 }
-
-/// Evaluates the answer to `WAIT`.
-fn read(answer: &Incoming, server: &Server) -> Result<(), NodeError> {
-    let needed = server.address.replicas;
-    match answer {
-        Incoming::Reply(Answer::Int(count)) if *count >= i64::from(needed) => Ok(()),
-        Incoming::Reply(Answer::Int(count)) => {
-            let error_text = format!("{count} of the {needed} that its address asks for");
-            Err(server.error(NodeErrorKind::NotAcknowledged).with_source(error_text))
-        }
-        Incoming::Error(error_text) => {
-            let error = server.refusal(error_text);
-            Err(if error.is_retryable() { error } else { error.reworded(Some(REFUSES), ADVICE) })
-        }
-        _ => Err(server.error(NodeErrorKind::Protocol)),
-    }
-}
-
-const REFUSES: &str = "refuses WAIT, which ?replicas=N needs";
-const ADVICE: &str = "permit WAIT, or remove ?replicas=N from the address";
 
 /// The shortest timeout of `WAIT`. A timeout of zero would wait forever.
 const MIN_LIMIT: Duration = Duration::from_millis(10);

@@ -4,8 +4,8 @@ use std::{iter, time::Duration};
 
 use bytes::BytesMut;
 use tenure_core::{
-    Channel, HolderLabel, LockKey, Op, RenewRequest, Timestamp, Token, Ttl, script::Answer,
-    topology::Redirection, wire,
+    Channel, HolderLabel, LockKey, Op, RenewRequest, Timestamp, Token, Ttl, replicas::Witness,
+    script::Answer, topology::Redirection, wire,
 };
 
 use super::{ConnectionEnd, Link, LinkCommand, LinkEvent, Notice, Purpose};
@@ -13,6 +13,7 @@ use crate::{
     address::{self, Address, ServerSettings},
     error::{NodeError, NodeErrorKind},
     node::redis::{
+        replicas::{ReplicaSet, Surroundings},
         request::{LinkId, Receipt, Request},
         resp::{Decoder, Incoming},
         server::Server,
@@ -28,12 +29,28 @@ struct Wire {
     receipts: Vec<Receipt>,
 }
 
+/// The surroundings of a link without a node.
+struct Alone;
+
+impl Surroundings for Alone {
+    fn witness(&self) -> Witness {
+        Witness::Nobody
+    }
+
+    fn has_granted(&self) -> bool {
+        false
+    }
+
+    fn report_replica(&self) {}
+}
+
 impl Wire {
     fn to(url: &str) -> Self {
         let addresses = address::list(url, &ServerSettings::default()).unwrap();
         let [Address::Server(address)] = addresses.as_slice() else { panic!("{addresses:?}") };
         let server = Server::at(address.clone());
-        let mut link = Link::new(LinkId(0), server.clone(), Purpose::default());
+        let replicas = ReplicaSet::new(server.clone(), None, Alone);
+        let mut link = Link::new(LinkId(0), server.clone(), Purpose::default(), replicas);
         let now = Timestamp::default() + Duration::from_secs(1);
         link.begin_connection(now, false);
         Self { link, server, now, receipts: Vec::new() }

@@ -24,7 +24,7 @@ impl RedisNode {
         mut attempt: DataAttempt,
     ) -> Result<DataReply, NodeError> {
         let slot = self.slot_of(Some(&attempt.lock));
-        let destination = Destination { slot, is_acknowledged: false };
+        let destination = Destination { slot, needs_acknowledgement: false };
         let Some(link) = self.link_to(destination) else {
             self.refresh_topology();
             let error = self.held_back.last_error().unwrap_or_else(|| self.why_unrouted());
@@ -34,7 +34,7 @@ impl RedisNode {
         // The second copy finds the commit's receipt and writes nothing, so `WAIT` could succeed
         // although no replica has the commit.
         if !self.context.is_cluster() && link.seems_standalone() != Some(true) {
-            attempt.replicas = 0;
+            attempt.wants_wait = false;
         }
         let is_still_owner = || self.link_to(destination).is_some_and(|now| now.id == link.id);
         let answer = match send(&link, attempt).await {

@@ -5,7 +5,7 @@ use std::{rc::Rc, time::Duration};
 use tenure_core::{Reply, topology::Redirection};
 
 use super::{
-    Destination, RedisNode,
+    RedisNode,
     links::LinkTarget,
     redirect::{self, Detour},
 };
@@ -14,7 +14,7 @@ use crate::{
     error::{NodeError, NodeErrorKind, Remedy},
     node::redis::{
         handle::LinkHandle,
-        link::{Link, LinkEvent},
+        link::{Link, LinkCommand, LinkEvent, needs_acknowledgement},
         request::{LinkId, Request},
     },
     runtime::task,
@@ -25,9 +25,11 @@ impl RedisNode {
         match event {
             // The lock has moved to another server since this request was routed. A replaced
             // primary may go on granting and renewing, so discard its answer, and resend the
-            // request to the new owner.
+            // request to the new owner. Do the same if the look ahead of the request has shown a
+            // replica, which must now confirm it.
             LinkEvent::Answered(mut request, _)
-                if request.needs_owner() && !self.is_owner(link.id, &request) =>
+                if request.needs_owner() && !self.is_owner(link, &request)
+                    || lacks_wait(link, &request) =>
             {
                 request.route.may_have_run = true;
                 self.dispatch(request);
@@ -56,6 +58,11 @@ impl RedisNode {
                     self.report_reconnection(link.id);
                 }
             }
+            LinkEvent::InstanceMet(instance) => {
+                if let Some(other) = self.links.beside(link.id) {
+                    other.command(LinkCommand::Follow(instance));
+                }
+            }
             LinkEvent::ClusterFound => {
                 self.context.learn_cluster();
                 // Read the slot map now, so that the other nodes are known if this one fails.
@@ -72,17 +79,15 @@ impl RedisNode {
     /// another one.
     fn report_reconnection(&self, link: LinkId) {
         let Some(on_move) = self.on_move.get() else { return };
-        on_move(&|key| {
-            let destination = Destination { slot: self.slot_of(Some(key)), is_acknowledged: false };
-            self.link_to(destination).is_some_and(|owner| owner.id == link)
-        });
+        on_move(&|key| self.link_for(Some(key)).is_some_and(|owner| owner.id == link));
     }
 
     /// Whether this link's server is still responsible for the request's lock, as far as the node
     /// knows.
-    fn is_owner(&self, link: LinkId, request: &Request) -> bool {
+    fn is_owner(&self, link: &LinkHandle, request: &Request) -> bool {
+        let is_at_server = |owner: Rc<LinkHandle>| Rc::ptr_eq(&owner.replicas, &link.replicas);
         request.route.table_version == self.table.version()
-            || self.link_to(self.destination_of(&request.op)).is_some_and(|owner| owner.id == link)
+            || self.link_for(request.op.first_key()).is_some_and(is_at_server)
     }
 
     /// Reroutes a request that a cluster node has refused with `error`.
@@ -118,8 +123,8 @@ impl RedisNode {
             Detour::OwnerAfter(pause) => self.dispatch_later(request, pause),
             Detour::Target(target) => {
                 request.route.is_asking = true;
-                let is_acknowledged = self.destination_of(&request.op).is_acknowledged;
-                self.link_at(LinkTarget::of(&target, &self.address), is_acknowledged).send(request);
+                let target = LinkTarget::of(&target, &self.address);
+                self.link_at(target, needs_acknowledgement(&request.op)).send(request);
             }
             Detour::Fail(error) => request.answer(Err(error)),
         }
@@ -135,6 +140,13 @@ impl RedisNode {
             node.dispatch(request);
         });
     }
+}
+
+/// Whether replicas must confirm a request that this link has sent without a `WAIT`.
+fn lacks_wait(link: &LinkHandle, request: &Request) -> bool {
+    needs_acknowledgement(&request.op)
+        && link.replicas.must_confirm()
+        && !link.read(Link::is_acknowledged)
 }
 
 /// Tells the waiter of a refused request that its entry has not reached the queue.

@@ -56,6 +56,13 @@ impl Links {
         Rc::clone(link)
     }
 
+    /// Returns the other link to the target of link `id`, if it has two.
+    pub(super) fn beside(&self, id: LinkId) -> Option<Rc<LinkHandle>> {
+        let links = self.open.borrow();
+        let ((link_target, is_acknowledged), _) = links.iter().find(|(_, link)| link.id == id)?;
+        links.get(&(link_target.clone(), !is_acknowledged)).cloned()
+    }
+
     pub(super) fn by_id(&self, id: LinkId) -> Option<Rc<LinkHandle>> {
         self.open.borrow().values().find(|link| link.id == id).cloned()
     }

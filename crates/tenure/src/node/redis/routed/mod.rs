@@ -26,6 +26,7 @@ mod links;
 mod owners;
 mod reconnect;
 mod redirect;
+mod surroundings;
 mod table;
 
 use std::{
@@ -54,6 +55,7 @@ use super::{
     directory::Directory,
     handle::LinkHandle,
     link::{self, LinkCommand, needs_acknowledgement},
+    replicas::ReplicaSet,
     request::{LinkId, Receipt, Request},
     server::Server,
 };
@@ -64,8 +66,8 @@ use crate::{
     event,
     measured::Measured,
     node::{
-        Backend, InUse, Link, Node, OnMove, PendingData, PendingLayout, PendingPlainConnections,
-        PendingReply, QueueWaiter, RetryContext, Sharding,
+        Backend, InUse, Link, Node, OnMove, OnReplica, Owner, PendingData, PendingLayout,
+        PendingPlainConnections, PendingReply, QueueWaiter, RetryContext, Sharding,
     },
     runtime::task,
 };
@@ -95,8 +97,8 @@ pub(in crate::node) struct RedisNode {
 #[derive(Clone, Copy, Debug)]
 struct Destination {
     slot: Option<Slot>,
-    /// Whether the op goes over the link that waits for replicas.
-    is_acknowledged: bool,
+    /// Whether the op goes over the link that waits for replicas, if any must confirm it.
+    needs_acknowledgement: bool,
 }
 
 impl RedisNode {
@@ -165,8 +167,13 @@ impl RedisNode {
     }
 
     fn destination_of(&self, op: &Op) -> Destination {
-        let is_acknowledged = self.address.replicas > 0 && needs_acknowledgement(op);
-        Destination { slot: self.slot_of(op.first_key()), is_acknowledged }
+        let slot = self.slot_of(op.first_key());
+        Destination { slot, needs_acknowledgement: needs_acknowledgement(op) }
+    }
+
+    /// The link that carries the attempts for a lock; `None` until its owner is known.
+    fn link_for(&self, key: Option<&LockKey>) -> Option<Rc<LinkHandle>> {
+        self.link_to(Destination { slot: self.slot_of(key), needs_acknowledgement: false })
     }
 
     /// Returns the cluster slot of a lock, or `None` outside of a cluster. An op without a lock
@@ -179,31 +186,42 @@ impl RedisNode {
     /// The link to the owner of a slot; `None` until an owner is known.
     fn link_to(&self, destination: Destination) -> Option<Rc<LinkHandle>> {
         let link_target = self.table.link_target_of(destination.slot, &self.address)?;
-        Some(self.link_at(link_target, destination.is_acknowledged))
+        Some(self.link_at(link_target, destination.needs_acknowledgement))
     }
 
     /// Returns the link to a target, and creates it if needed. A new link connects when it gets a
     /// request or a watch.
-    fn link_at(&self, link_target: LinkTarget, is_acknowledged: bool) -> Rc<LinkHandle> {
-        self.links.get_or_open(
-            link_target,
-            is_acknowledged,
-            |id: LinkId, link_target: &LinkTarget| {
-                let address = match link_target {
-                    LinkTarget::Address => Arc::clone(&self.address),
-                    LinkTarget::Announced(server) => {
-                        Arc::new(self.address.at(server, self.table.source()))
-                    }
-                };
-                let server = Server::at(address);
-                let link =
-                    LinkHandle::new(id, server, &self.context, &self.directory, is_acknowledged);
-                if let Some(node) = self.me.upgrade() {
-                    task::spawn(node.run_link(Rc::clone(&link)));
-                }
-                link
-            },
-        )
+    fn link_at(&self, link_target: LinkTarget, needs_acknowledgement: bool) -> Rc<LinkHandle> {
+        let second_target = needs_acknowledgement.then(|| link_target.clone());
+        let first = self.links.get_or_open(link_target, false, |id, link_target| {
+            let server = Server::at(match link_target {
+                LinkTarget::Address => Arc::clone(&self.address),
+                LinkTarget::Announced(at) => Arc::new(self.address.at(at, self.table.source())),
+            });
+            let replicas = surroundings::replicas_of(&server, &self.context, &self.directory);
+            self.open_link(id, server, replicas, false)
+        });
+        match second_target.filter(|_| first.replicas.must_confirm()) {
+            Some(link_target) => self.links.get_or_open(link_target, true, |id, _| {
+                self.open_link(id, first.server.clone(), Rc::clone(&first.replicas), true)
+            }),
+            None => first,
+        }
+    }
+
+    fn open_link(
+        &self,
+        id: LinkId,
+        server: Server,
+        replicas: Rc<ReplicaSet>,
+        is_acknowledged: bool,
+    ) -> Rc<LinkHandle> {
+        let link =
+            LinkHandle::new(id, server, &self.context, &self.directory, replicas, is_acknowledged);
+        if let Some(node) = self.me.upgrade() {
+            task::spawn(node.run_link(Rc::clone(&link)));
+        }
+        link
     }
 
     /// Sends a request to the server that has its lock now.
@@ -240,11 +258,12 @@ impl RedisNode {
             if link.is_backlogged() {
                 link.command(LinkCommand::TimeOut(limit));
             }
-            return link.why_unsent();
+            return link.blocking_replicas().unwrap_or_else(|| link.why_unsent());
         };
         let Some(link) = self.links.by_id(id) else { return timed_out().maybe_applied() };
         link.command(LinkCommand::TimeOut(limit));
-        link.server.error(NodeErrorKind::TimedOut).maybe_applied()
+        let error = link.blocking_replicas();
+        error.unwrap_or_else(|| link.server.error(NodeErrorKind::TimedOut)).maybe_applied()
     }
 
     /// The error of a request that has timed out before the directory had an answer or an error.
@@ -347,23 +366,28 @@ impl Node for RedisNode {
     }
 
     fn link(self: Rc<Self>, key: Option<&LockKey>) -> Rc<dyn Link> {
-        match self.link_to(Destination { slot: self.slot_of(key), is_acknowledged: false }) {
+        match self.link_for(key) {
             Some(link) => link,
             None => Rc::clone(&self.no_link),
         }
     }
 
-    fn owner_of(&self, key: &LockKey) -> Option<Arc<str>> {
-        let destination = Destination { slot: self.slot_of(Some(key)), is_acknowledged: true };
-        self.link_to(destination).map(|link| Arc::clone(&link.server.name))
+    fn owner_of(&self, key: &LockKey) -> Option<Owner> {
+        let link = self.link_for(Some(key))?;
+        let has_replicas = link.replicas.may_have_to_confirm();
+        Some(Owner { name: Arc::clone(&link.server.name), has_replicas })
     }
 
     fn sharding(&self) -> Option<&Sharding> {
         Some(&self.context.sharding)
     }
 
-    fn needs_acknowledgement(&self) -> bool {
-        self.address.replicas > 0
+    fn on_replica(&self, callback: OnReplica) {
+        self.context.on_replica.set(Some(callback));
+    }
+
+    fn record_grant(&self) {
+        self.context.has_granted.set(true);
     }
 
     fn in_use(&self) -> InUse {

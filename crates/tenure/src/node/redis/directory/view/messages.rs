@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use tenure_core::topology::{Health, HostPort, Monitored, Opinion, SlotMap};
+use tenure_core::topology::{Health, Hearing, HostPort, Monitored, Opinion, SlotMap};
 
 use super::known_ids::KnownIds;
 use crate::error::NodeError;
@@ -89,6 +89,7 @@ pub(in crate::node::redis) struct PrimaryReport {
     pub(in crate::node::redis) opinion: Opinion,
     pub(in crate::node::redis) health: Health,
     pub(in crate::node::redis) run_id: Option<String>,
+    pub(in crate::node::redis) hearing: Option<Hearing>,
 }
 
 /// The other sentinels that one sentinel knows.

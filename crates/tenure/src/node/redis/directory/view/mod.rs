@@ -25,7 +25,7 @@ mod tests;
 
 use std::sync::Arc;
 
-use tenure_core::{Timestamp, topology::HostPort};
+use tenure_core::{Timestamp, replicas::Witness, topology::HostPort};
 
 pub(super) use self::cluster::of_another_cluster;
 pub(in crate::node::redis) use self::messages::Finding;
@@ -223,6 +223,16 @@ impl View {
     /// Unix socket.
     pub(super) fn required_proof(&self, server: Option<&HostPort>) -> Option<Proof> {
         self.rules.required_proof(server, &self.sources)
+    }
+
+    /// What the sources have lately said about a primary and its replicas.
+    pub(super) fn witness_of(&self, now: Timestamp, primary: &HostPort) -> Witness {
+        match &self.latest {
+            Some(Finding::Slots { map, .. }) if map.has_no_replica(primary) => {
+                Witness::ReplicasFailed
+            }
+            _ => self.rules.witness_of(now, primary, &self.sources),
+        }
     }
 
     pub(super) const fn latest(&self) -> Option<&Finding> {

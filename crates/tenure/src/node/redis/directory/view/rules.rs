@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tenure_core::{Timestamp, topology::HostPort};
+use tenure_core::{Timestamp, replicas::Witness, topology::HostPort};
 
 use super::{
     limits::{GRACE, ROUND_TIMEOUT},
@@ -61,6 +61,11 @@ pub(super) trait Rules {
 
     /// Asks further sources if the round needs them, and judges the answers so far.
     fn advance(&mut self, now: Timestamp, sources: &mut Sources) -> Option<Verdict>;
+
+    /// When the sources have last heard from a primary, if they watch it.
+    fn witness_of(&self, _now: Timestamp, _primary: &HostPort, _sources: &Sources) -> Witness {
+        Witness::Nobody
+    }
 
     /// Returns the identity that a server must show, or `None` if a link may connect to it without
     /// a check. `server` is `None` for a Unix socket.

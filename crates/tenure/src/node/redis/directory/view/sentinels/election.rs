@@ -1,8 +1,12 @@
 //! Chooses among the primaries that sentinels name.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 
-use tenure_core::topology::{Health, Monitored, Opinion};
+use tenure_core::{
+    Timestamp,
+    replicas::Witness,
+    topology::{Health, HostPort, Monitored, Opinion},
+};
 
 use crate::node::redis::directory::view::{
     messages::{Peers, PrimaryReport, Source},
@@ -142,6 +146,29 @@ impl<'a> Election<'a> {
         }
         let is_up_for_majority = |vote: &&Vote<'a>| self.majority_reports(Health::Up, vote);
         Some(*self.votes.iter().find(is_up_for_majority).unwrap_or(newest))
+    }
+
+    /// When these sentinels have last heard from a primary.
+    pub(super) fn witness_of(&self, now: Timestamp, primary: &HostPort) -> Witness {
+        // Sentinels that never say so must not keep a dead replica counted for good.
+        if !self.votes.is_empty() && self.votes.iter().all(|it| it.report.hearing.is_none()) {
+            return Witness::Nobody;
+        }
+        let hearing_of = |vote: &Vote<'_>| {
+            vote.report.hearing.filter(|_| vote.report.opinion.primary == *primary)
+        };
+        let hearings = self.votes.iter().filter_map(hearing_of);
+        let half = self.sources.listed().len().div_ceil(2);
+        let has_half = |span: &Duration| {
+            let is_recent =
+                |vote: &&Vote<'_>| hearing_of(vote).is_some_and(|it| it.age(now) <= *span);
+            self.count_sentinels(self.votes.iter().filter(is_recent)) >= half
+        };
+        Witness::Sentinels {
+            since_heard: hearings.clone().map(|it| it.age(now)).filter(has_half).min(),
+            longest_silence: hearings.clone().map(|it| it.silence).max().unwrap_or_default(),
+            is_failing_over: hearings.clone().any(|it| it.is_failing_over),
+        }
     }
 
     fn majority_reports(&self, health: Health, vote: &Vote<'a>) -> bool {

@@ -14,6 +14,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use tenure_core::{
     Timestamp,
+    replicas::Witness,
     topology::{Health, HostPort, Opinion},
 };
 
@@ -425,6 +426,10 @@ impl Rules for SentinelRules {
             Verdict::Unchanged => None,
             verdict => Some(verdict),
         }
+    }
+
+    fn witness_of(&self, now: Timestamp, primary: &HostPort, sources: &Sources) -> Witness {
+        Election::new(&self.votes(true, sources), sources).witness_of(now, primary)
     }
 
     /// Requires the server to show the primary's run id, but only while a majority of the sentinels

@@ -66,7 +66,7 @@ fn report(primary: &str, options: &[&str]) -> PrimaryReport {
         Some(other) => panic!("unknown health {other}"),
     };
     let opinion = Opinion { epoch, primary: at(primary) };
-    PrimaryReport { opinion, health, run_id: Some(primary.to_owned()) }
+    PrimaryReport { opinion, health, run_id: Some(primary.to_owned()), hearing: None }
 }
 
 fn peers(host: &str, options: &[&str]) -> Peers {

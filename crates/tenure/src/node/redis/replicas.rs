@@ -1,0 +1,230 @@
+//! The replicas of one primary, which all connections to it share.
+//!
+//! With `?replicas=N`, that many must confirm each write. Otherwise the core's [`Replicas`] decides,
+//! and this file gives it the replies, and turns its verdicts into errors and warnings.
+
+use std::{cell::RefCell, fmt, rc::Rc, time::Duration};
+
+use bytes::BytesMut;
+use tenure_core::{
+    Timestamp,
+    replicas::{Listing, Replicas, Verdict, Wait, Warning, Witness},
+    script::Answer,
+};
+
+use super::{
+    look::{Look, Scope},
+    resp::{self, Incoming},
+    server::Server,
+};
+use crate::{
+    error::{NodeError, NodeErrorKind, Remedy},
+    event::{self, NodeWarning},
+};
+
+/// What the client knows about a primary from elsewhere.
+pub(super) trait Surroundings {
+    /// What the sentinels or the cluster say about the primary.
+    fn witness(&self) -> Witness;
+
+    /// Whether the client has ever given a caller a lock, so that a program may depend on it.
+    fn has_granted(&self) -> bool;
+
+    /// Tells the client that the primary has a replica to wait for.
+    fn report_replica(&self);
+}
+
+/// The replicas that must confirm the writes at one primary.
+pub(super) struct ReplicaSet {
+    server: Server,
+    /// The number in the address; `None` if the client counts the replicas itself.
+    fixed: Option<u32>,
+    rule: RefCell<Replicas>,
+    surroundings: Box<dyn Surroundings>,
+}
+
+/// A `WAIT` that was written, and what has come back so far.
+#[derive(Debug)]
+pub(super) struct OpenWait {
+    wait: Wait,
+    /// The server's error reply to the `WAIT`.
+    refusal: Option<NodeError>,
+}
+
+/// Why writes may not be reported.
+#[derive(Debug)]
+pub(super) struct Unconfirmed {
+    pub(super) error: NodeError,
+    /// Whether the server may have been replaced, so that a new connection would lead elsewhere.
+    pub(super) is_in_doubt: bool,
+}
+
+impl ReplicaSet {
+    pub(super) fn new(
+        server: Server,
+        fixed: Option<u32>,
+        surroundings: impl Surroundings + 'static,
+    ) -> Rc<Self> {
+        Rc::new(Self {
+            server,
+            fixed,
+            rule: RefCell::default(),
+            surroundings: Box::new(surroundings),
+        })
+    }
+
+    /// Whether the client counts the replicas itself. A look then follows each `WAIT`.
+    pub(super) const fn is_counted(&self) -> bool {
+        self.fixed.is_none()
+    }
+
+    /// Whether any replica must confirm a write now.
+    pub(super) fn must_confirm(&self) -> bool {
+        self.fixed.map_or_else(|| self.rule.borrow().counted().len() > 0, |count| count > 0)
+    }
+
+    /// Like [`Self::must_confirm`], but also true until the first look has been answered.
+    pub(super) fn may_have_to_confirm(&self) -> bool {
+        self.must_confirm() || self.is_counted() && !self.rule.borrow().has_looked()
+    }
+
+    /// Returns whether the next request must take a look along.
+    pub(super) fn take_due_look(&self, now: Timestamp) -> bool {
+        self.rule.borrow_mut().take_due_look(now)
+    }
+
+    /// Counts the replicas in the reply to a look that was sent at `sent`.
+    pub(super) fn record_look(&self, sent: Timestamp, reply: &str) {
+        if !self.is_counted() {
+            return;
+        }
+        let witness = || self.surroundings.witness();
+        self.rule.borrow_mut().record_look(sent, &Listing::read(reply), witness);
+        self.report_replica();
+    }
+
+    fn report_replica(&self) {
+        if self.must_confirm() {
+            self.surroundings.report_replica();
+        }
+    }
+
+    /// Writes a `WAIT`, and the look behind it if the replicas are counted.
+    pub(super) fn write_wait(
+        &self,
+        now: Timestamp,
+        timeout: Duration,
+        round_trip: Duration,
+        out: &mut BytesMut,
+    ) -> OpenWait {
+        let asked = self.fixed.map_or_else(|| self.rule.borrow().to_ask_for(), |it| it as usize);
+        let mut digits = [itoa::Buffer::new(); 2];
+        let [number, ms] = &mut digits;
+        let ms = ms.format(timeout.as_millis());
+        resp::encode(out, &[b"WAIT", number.format(asked).as_bytes(), ms.as_bytes()]);
+        if self.is_counted() {
+            Look::ask(Scope::Replication, out);
+        }
+        OpenWait {
+            wait: Wait { asked, timeout, sent: now, round_trip, count: None },
+            refusal: None,
+        }
+    }
+
+    /// Records the answer to a `WAIT`. Returns `false` if the message cannot be that answer.
+    pub(super) fn record_answer(&self, open: &mut OpenWait, answer: &Incoming) -> bool {
+        match answer {
+            Incoming::Reply(Answer::Int(count)) => open.wait.count = usize::try_from(*count).ok(),
+            Incoming::Error(error_text) => open.refusal = Some(self.server.refusal(error_text)),
+            _ => return false,
+        }
+        true
+    }
+
+    /// Judges an answered `WAIT` that follows a write. `look` is the one behind it, if any.
+    pub(super) fn judge(
+        &self,
+        now: Timestamp,
+        open: OpenWait,
+        look: Option<Look>,
+    ) -> Result<(), Unconfirmed> {
+        let final_error = |error| Unconfirmed { error, is_in_doubt: false };
+        let Some(look) = look else { return self.judge_fixed(open).map_err(final_error) };
+        if let Some(refusal) = open.refusal
+            && refusal.kind() == NodeErrorKind::NoPermission
+            && self.must_confirm()
+            && !self.surroundings.has_granted()
+        {
+            return Err(final_error(refusal.reworded(Some(DENIES), DENIES_ADVICE)));
+        }
+        let verdict = match look {
+            Look::Seen(reply) => self.apply_rule(now, open.wait, &reply),
+            Look::Failed => Verdict::Lagging,
+        };
+        if verdict == Verdict::Confirmed {
+            return Ok(());
+        }
+        let count = open.wait.count.unwrap_or(0);
+        let error = self.unconfirmed().with_source(format!("{count} of {}", open.wait.asked));
+        Err(Unconfirmed { error, is_in_doubt: verdict == Verdict::InDoubt })
+    }
+
+    fn judge_fixed(&self, OpenWait { wait, refusal }: OpenWait) -> Result<(), NodeError> {
+        let count = wait.count.unwrap_or(0);
+        match refusal {
+            Some(error) if error.is_retryable() => Err(error),
+            Some(error) => Err(error.reworded(Some(REFUSES), REFUSES_ADVICE)),
+            None if count >= wait.asked => Ok(()),
+            None => {
+                let error_text = format!("{count} of the {} that its address asks for", wait.asked);
+                Err(self.server.error(NodeErrorKind::NotAcknowledged).with_source(error_text))
+            }
+        }
+    }
+
+    fn apply_rule(&self, now: Timestamp, wait: Wait, reply: &str) -> Verdict {
+        let witness = || self.surroundings.witness();
+        let (verdict, warning) =
+            self.rule.borrow_mut().judge(now, wait, &Listing::read(reply), witness);
+        self.report_replica();
+        let warn = |kind, advice: &str| event::node_warning(&self.server.name, kind, advice);
+        match warning {
+            None => {}
+            Some(Warning::GaveUp(names)) => {
+                let names: Vec<_> = names.iter().map(ToString::to_string).collect();
+                warn(NodeWarning::ReplicaGivenUp, &format!("{}; {GAVE_UP}", names.join(", ")));
+            }
+            Some(Warning::NoWait) => warn(NodeWarning::NoWait, NO_WAIT),
+            Some(Warning::Slow) => warn(NodeWarning::SlowReplicas, SLOW),
+        }
+        verdict
+    }
+
+    /// The error for a write that the counted replicas have not confirmed in time.
+    pub(super) fn unconfirmed(&self) -> NodeError {
+        let error = self.server.error(NodeErrorKind::NotAcknowledged);
+        error.reworded(None, UNCONFIRMED_ADVICE).remedied_by(Remedy::AwaitReplicas)
+    }
+}
+
+impl fmt::Debug for ReplicaSet {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "ReplicaSet({})", self.server.name)
+    }
+}
+
+const REFUSES: &str = "refuses WAIT, which ?replicas=N needs";
+const REFUSES_ADVICE: &str = "permit WAIT, or set ?replicas=0 in the address";
+
+const DENIES: &str = "has replicas, but does not let this user wait for them";
+const DENIES_ADVICE: &str =
+    "add +wait to the user's ACL, or let a failover lose locks and commits with ?replicas=0";
+
+const UNCONFIRMED_ADVICE: &str = "a failover may be under way, so try again; if this lasts, check \
+                                  the replicas and any sentinels, or set ?replicas=N";
+
+const GAVE_UP: &str = "a failover to it can lose locks and commits, so check that replica";
+const NO_WAIT: &str = "a failover can lose locks and commits; permit WAIT and INFO (+wait and +info \
+                       in an ACL), or accept that with ?replicas=0";
+const SLOW: &str = "they keep taking over 20 ms; if a distant one is never promoted, set \
+                    ?replicas=N to the number of the others";
