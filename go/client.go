@@ -92,6 +92,7 @@ func (c *Client) startAtPrimary(given redis.UniversalOptions) {
 		AvoidsBatches:     c.avoidsBatches,
 		AcceptsEviction:   c.acceptsEviction,
 		Replicas:          c.replicas,
+		CountsReplicas:    !c.hasFixedReplicas,
 		MaxConnections:    c.maxConnections,
 		MaxGuardedCalls:   c.maxGuardedCalls,
 		SharesDataFrom:    transport.SharesDataFrom,

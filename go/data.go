@@ -76,8 +76,8 @@ func (d Data) ReadAll(ctx context.Context, commands ...[]any) ([]*redis.Cmd, err
 
 // Commit runs the commands that queue adds, in one step, at most once, and only if the lock is still
 // held. Each must write one key on the lock's server and in its database; in a cluster or behind a
-// proxy, that key needs the lock's hash tag. The commands get no replies, and there may be 10 000. With
-// [WithReplicas], Commit succeeds only once the replicas have them.
+// proxy, that key needs the lock's hash tag. The commands get no replies, and there may be 10 000. Commit
+// succeeds only once the primary's replicas have them; see [WithReplicas].
 //
 // After [ErrRefused], this call has written nothing: repeat the work, unless it has stored something earlier.
 // After [ErrUnavailable], the commit may have been applied. [ErrInvalid] names what cannot be guarded,

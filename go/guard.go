@@ -165,7 +165,7 @@ func (g *Guard) Extend(ctx context.Context, ttl time.Duration) error {
 		return g.lock.failure("extending", ErrUnavailable, endOf(ctx))
 	}
 	result := make(chan error, 1)
-	if !g.lock.client.tasks.Start(func() { result <- g.raiseTTL(ctx, ttl, true) }) {
+	if !g.lock.client.tasks.Start(func() { result <- g.extendConfirmed(ctx, ttl) }) {
 		return g.Err()
 	}
 	var failure error

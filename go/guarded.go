@@ -157,9 +157,8 @@ func (l leases) sendCommit(ctx context.Context, route dataRoute, call *wire.Guar
 	if err := l.admit(ctx, committing, route, call); err != nil {
 		return err
 	}
-	client := l[0].lock.client
-	confirmer, knowsPrimary := client.primary.ConfirmerOf(call.Receipt)
-	if client.replicas > 0 && !knowsPrimary {
+	confirmer := l[0].lock.client.primary.ConfirmerOf(call.Receipt)
+	if confirmer.Check() != nil {
 		return l.unapplied(committing, errors.New("the lock's primary is not known, so nothing was sent; retry"))
 	}
 	receiptEnd := clock.Now().Add(wire.ReceiptTTL)
@@ -168,9 +167,12 @@ func (l leases) sendCommit(ctx context.Context, route dataRoute, call *wire.Guar
 		return l.failure(committing, errMaybeApplied, fmt.Errorf(
 			"it took %v or longer, so a retry may have applied it twice", wire.ReceiptTTL))
 	}
-	if replicated, isReplicated := outcome.(transport.Replicated); isReplicated {
-		outcome = replicated.Reply
-	} else if err == nil && client.replicas > 0 {
+	// Over its own connections, the transport knows better where the commit has run.
+	if committed, isOwn := outcome.(transport.Committed); isOwn {
+		outcome = committed.Reply
+		confirmer = committed.Confirmer
+	}
+	if err == nil && confirmer.IsNeeded() {
 		// Wait for the replicas even if one of the commit's commands has failed, since that error tells the caller that
 		// the earlier commands were applied.
 		err = awaitReplicas(ctx, confirmer)
@@ -235,7 +237,7 @@ func sendGuarded(ctx context.Context, route dataRoute, call *wire.GuardedCall) (
 	return value, err
 }
 
-// awaitReplicas returns once the replicas of [WithReplicas] have a commit. A renewal would not do: it also
+// awaitReplicas returns once the primary's replicas have a commit. A renewal would not do: it also
 // succeeds at a new primary that lacks the commit.
 func awaitReplicas(ctx context.Context, confirmer transport.Confirmer) error {
 	isConfirmed, err := confirmer.Confirm(ctx)

@@ -16,7 +16,7 @@ import (
 // nothing, or in a health check.
 //
 // It acquires and releases a lock such as tenure:{ping} at the primary, at every shard of a cluster, or at a majority
-// of a quorum. So it tests the login, the permissions for commands, and the replicas of [WithReplicas], but not whether
+// of a quorum. So it tests the login, the permissions for commands, and the primary's replicas, but not whether
 // the user may access the program's own keys. It makes one attempt, with the errors of [Lock.TryAcquire]. Other clients
 // that ping do not make it fail.
 func (c *Client) Ping(ctx context.Context) error {

@@ -82,6 +82,18 @@ func (g *Guard) reportFailedRenewal(failure error) {
 	}
 }
 
+// extendConfirmed is raiseTTL for a caller, and is repeated while a replica comes back or is given up.
+func (g *Guard) extendConfirmed(ctx context.Context, ttl time.Duration) error {
+	var repeats transport.Repeats
+	for {
+		sent := clock.Now()
+		err := g.raiseTTL(ctx, ttl, true)
+		if !repeats.Pause(ctx, g.lock.client.primary, g.lock.key, sent, err) || g.Err() != nil {
+			return err
+		}
+	}
+}
+
 // raiseTTL asks the server once, and extends or ends the lease by its answer. It returns an error
 // if the outcome is unknown.
 func (g *Guard) raiseTTL(ctx context.Context, ttl time.Duration, withFence bool) error {

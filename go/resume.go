@@ -54,6 +54,7 @@ func (l *Lock) Resume(ctx context.Context, token string) (*Guard, error) {
 		return nil, l.closedError()
 	}
 	defer l.client.acquisitions.Leave()
+	var repeats transport.Repeats
 	for ctx.Err() == nil && l.client.closing.Err() == nil {
 		sent := clock.Now()
 		request := wire.Resume{Keys: l.keys(), Token: token, TTL: l.options.TTL}
@@ -66,7 +67,7 @@ func (l *Lock) Resume(ctx context.Context, token string) (*Guard, error) {
 			}
 			return newGuard(ctx, granted, began), nil
 		}
-		if err != nil && !errors.Is(err, transport.ErrLeft) {
+		if err != nil && !errors.Is(err, transport.ErrLeft) && !repeats.Pause(ctx, l.client.primary, l.key, sent, err) {
 			l.meter.count(attemptIndeterminate)
 			return nil, l.failure("resuming", ErrUnavailable, err)
 		}

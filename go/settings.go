@@ -25,12 +25,18 @@ func WithMetrics(metrics *Metrics) ClientOption {
 	return func(c *Client) { c.metrics = metrics }
 }
 
-// WithReplicas lets a grant, a renewal or a commit count only once this many replicas have it. With fewer,
-// acquisitions return [ErrUnavailable] and leases expire. The user needs the permission for WAIT.
+// WithReplicas lets a grant, a renewal or a commit count once this many replicas have it. With fewer, acquisitions
+// return [ErrUnavailable] and leases expire. With zero, the client waits for none, so a failover can lose locks and
+// commits.
 //
-// Count all replicas of a primary, or a failover can promote one that lacks the lock or a commit.
+// By default, the client waits for all replicas that it has seen, and goes on without one that has failed for 3 s. Set a
+// number if that is too slow, as with a distant replica that is never promoted, or if no replica may ever be left out.
+// The user needs the permission for WAIT.
 func WithReplicas(count int) ClientOption {
-	return func(c *Client) { c.replicas = count }
+	return func(c *Client) {
+		c.replicas = count
+		c.hasFixedReplicas = true
+	}
 }
 
 // WithEvictionAccepted lets the client take locks and start jobs at a server that is evicting keys. A lock may then get
@@ -87,6 +93,8 @@ type settings struct {
 	avoidsBatches   bool
 	acceptsEviction bool
 	replicas        int
+	// hasFixedReplicas says that the user has set replicas, if only to zero.
+	hasFixedReplicas bool
 	// maxConnections limits the total number of connections that carry attempts, releases and renewals to one primary.
 	maxConnections int
 	// maxGuardedCalls is zero by default. hasMaxGuardedCalls tells that from a zero that the user has given.

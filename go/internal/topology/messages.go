@@ -89,7 +89,8 @@ type Standing struct {
 // Primary is what a sentinel says about its primary.
 type Primary struct {
 	Opinion
-	Health wire.Health
+	Health  wire.Health
+	Hearing wire.Hearing
 	// RunID is the primary's run ID, or empty if the sentinel does not show it.
 	RunID string
 	// Peers has the other sentinels, or is nil if the question did not ask for them.

@@ -34,9 +34,10 @@ type adoptedPrimary struct {
 // member is what the sentinel at one address has said.
 type member struct {
 	// report is the sentinel's latest answer about the primary. It is nil if that answer is outdated.
-	report  *Primary
-	peers   Peers
-	peersAt time.Time
+	report     *Primary
+	reportedAt time.Time
+	peers      Peers
+	peersAt    time.Time
 	// isTrusted says that the sentinel belongs to the same deployment as the primary that the client uses.
 	isTrusted bool
 }
@@ -103,6 +104,7 @@ func (r *sentinelRules) handleReport(now time.Time, from string, report Primary,
 		r.notePeers(now, from, m, s)
 	}
 	m.report = &report
+	m.reportedAt = now
 	if r.isOutdated(report.Opinion, s.state(from).askedAt) {
 		m.report = nil
 	}

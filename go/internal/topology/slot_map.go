@@ -12,6 +12,9 @@ type SlotMap struct {
 	shards []shard
 	// nodes and ids are the addresses and the node ids of all primaries and replicas, each sorted.
 	nodes, ids []string
+	// alone has the primaries without a working replica. A map leaves out a replica that most primaries have declared
+	// failed.
+	alone []string
 }
 
 type shard struct {
@@ -25,6 +28,9 @@ func NewSlotMap(ranges []wire.SlotRange) *SlotMap {
 	ranges = slices.SortedFunc(slices.Values(ranges), func(a, b wire.SlotRange) int { return a.First - b.First })
 	for _, r := range ranges {
 		m.addShard(shard{first: r.First, last: r.Last, primary: r.Nodes[0].Address})
+		if len(r.Nodes) == 1 {
+			m.alone = append(m.alone, r.Nodes[0].Address)
+		}
 		for _, node := range r.Nodes {
 			m.nodes = append(m.nodes, node.Address)
 			if node.ID != "" {
@@ -34,6 +40,7 @@ func NewSlotMap(ranges []wire.SlotRange) *SlotMap {
 	}
 	m.nodes = sortedSet(m.nodes)
 	m.ids = sortedSet(m.ids)
+	m.alone = sortedSet(m.alone)
 	return m
 }
 

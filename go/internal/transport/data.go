@@ -17,16 +17,28 @@ import (
 
 // SendData runs a guarded call at the primary of its lock, and resends it after transient errors until ctx ends. If the
 // outcome is [Refused], nothing was written. Until lastResend, the first copy's receipt would still keep
-// another copy from running twice. For a commit, the returned value may be a [Replicated].
+// another copy from running twice. For a commit, the returned value is a [Committed].
 func (t *Transport) SendData(ctx context.Context, call *wire.GuardedCall, lastResend clock.Instant) (any, error) {
 	attempt := dataAttempt{call: call, silenceTimeout: firstDataTimeout, lastResend: lastResend}
 	mayHaveWritten := false
+	var confirmer Confirmer
 	clientLimitEnd := time.Now().Add(clientLimitTimeout)
 	for pause := time.Duration(0); ; pause = min(2*pause+minResendPause, maxResendPause) {
-		// Send WAIT with a commit only if no earlier copy may have written. A copy that finds the receipt writes
-		// nothing, so its WAIT would succeed without any replica.
-		attempt.wantsWait = t.Replicas > 0 && call.IsCommit() && !mayHaveWritten
+		// Note the primary before each copy that would be the first to run, so that a commit that follows its slot to
+		// another server is confirmed there. Only such a copy gets a WAIT. One that finds the receipt writes nothing, so
+		// its WAIT would succeed without any replica.
+		attempt.wantsWait = false
+		if call.IsCommit() && !mayHaveWritten {
+			confirmer = t.ConfirmerOf(call.Receipt)
+			attempt.wantsWait = confirmer.IsNeeded()
+		}
 		value, err := t.tryData(ctx, attempt)
+		if err == nil && call.IsCommit() {
+			if replicated, isReplicated := value.(replicated); isReplicated {
+				return Committed{Reply: replicated.reply}, nil
+			}
+			return Committed{Reply: value, Confirmer: confirmer}, nil
+		}
 		if err == nil || err == redis.Nil {
 			return value, err
 		}
@@ -47,9 +59,15 @@ func (t *Transport) SendData(ctx context.Context, call *wire.GuardedCall, lastRe
 	}
 }
 
-// Replicated wraps the reply to a commit that the replicas have confirmed in the same round trip. Any other
-// commit needs its [Confirmer].
-type Replicated struct{ Reply any }
+// Committed is the reply to a commit.
+type Committed struct {
+	Reply any
+	// Confirmer is zero if the replicas have confirmed the commit in the same round trip.
+	Confirmer Confirmer
+}
+
+// replicated wraps the reply to one copy of a commit, if the replicas have confirmed it in the same round trip.
+type replicated struct{ reply any }
 
 // dataAttempt is one try at sending a guarded call.
 type dataAttempt struct {
@@ -100,10 +118,10 @@ func (t *Transport) tryData(ctx context.Context, attempt dataAttempt) (any, erro
 		return nil, &Failure{Outcome: NotSent, Cause: errNoPrimary}
 	}
 	value, err := primary.sendData(ctx, attempt)
-	if replicated, isReplicated := value.(Replicated); isReplicated && t.directory.primaryOf(lock) != primary {
+	if replicated, isReplicated := value.(replicated); isReplicated && t.directory.primaryOf(lock) != primary {
 		// The primary has changed during the call, and the new one may lack the commit. So return the reply as not yet
 		// replicated.
-		return replicated.Reply, err
+		return replicated.reply, err
 	}
 	return value, err
 }

@@ -61,11 +61,10 @@ func (e *dataExchange) send(ctx context.Context, script *redis.Cmd) error {
 	if !e.sendsWait {
 		return e.roundTrip(ctx, script)
 	}
-	replicas := e.node.transport.Replicas
-	wait := redis.NewCmd(ctx, "wait", replicas, commitWait.Milliseconds())
-	err := e.roundTrip(ctx, script, wait)
-	e.isReplicated = err == nil && checkWait(wait, replicas) == nil
-	e.hasWaitFailed = wait.Err() != nil
+	wait := e.node.newWait(ctx, commitWait)
+	err := e.roundTrip(ctx, wait.appendTo(append(make([]*redis.Cmd, 0, 3), script))...)
+	e.isReplicated = err == nil && script.Err() == nil && e.judge(wait) == nil
+	e.hasWaitFailed = wait.command.Err() != nil
 	return err
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"example.com/tenure/internal/clock"
 	"example.com/tenure/internal/wire"
 )
 
@@ -51,27 +52,48 @@ func SendGuarded(ctx context.Context, rdb Scripter, call *wire.GuardedCall) (any
 type Confirmer struct {
 	primary *node
 	receipt wire.TouchReceipt
+	// hadReplicas says that replicas had to confirm writes before the commit. If they are given up afterwards, the
+	// receipt must still be there, since a failover may be the reason.
+	hadReplicas bool
 }
 
-// ConfirmerOf returns the [Confirmer] for a receipt. It reports false if the receipt's primary is not known.
-func (t *Transport) ConfirmerOf(receipt wire.TouchReceipt) (Confirmer, bool) {
-	d := t.directory
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	primary := d.only
-	if primary == nil {
-		primary = d.owner(receipt.Key())
+// ConfirmerOf returns the [Confirmer] for a commit that has not run yet.
+func (t *Transport) ConfirmerOf(receipt wire.TouchReceipt) Confirmer {
+	c := Confirmer{primary: t.directory.primaryOf(receipt.Key()), receipt: receipt}
+	c.hadReplicas = t.Replicas > 0 || c.IsNeeded()
+	return c
+}
+
+// IsNeeded reports whether the commit must be confirmed.
+func (c Confirmer) IsNeeded() bool {
+	return c.hadReplicas || c.primary != nil && c.primary.mustConfirm()
+}
+
+// Check returns an error if the commit would have to be confirmed, but its primary is not known.
+func (c Confirmer) Check() error {
+	if c.hadReplicas && c.primary == nil {
+		return errNoPrimary
 	}
-	return Confirmer{primary, receipt}, primary != nil
+	return nil
 }
 
 // Confirm reports whether the commit's receipt is both at the server that was the primary before the commit, and at its
 // replicas.
 func (c Confirmer) Confirm(ctx context.Context) (bool, error) {
-	r := newRequest(c.receipt, MaxLimit)
-	r.node = c.primary
-	result, err := c.primary.transport.do(ctx, r)
-	return result.Kind == wire.Renewed, err
+	if err := c.Check(); err != nil {
+		return false, err
+	}
+	t := c.primary.transport
+	var repeats Repeats
+	for {
+		sent := clock.Now()
+		r := newRequest(c.receipt, MaxLimit)
+		r.node = c.primary
+		result, err := t.do(ctx, r)
+		if c.primary.ctx.Err() != nil || !repeats.Pause(ctx, t, c.receipt.Key(), sent, err) {
+			return result.Kind == wire.Renewed, err
+		}
+	}
 }
 
 // gate is a command argument that notes when go-redis writes it to a connection. Unlike a [tracer], it can also prevent

@@ -3,7 +3,7 @@ package transport
 // Looks at a primary: INFO, and what follows from its reply.
 //
 // Each connection has a look with its HELLO. A later one leads a pipeline that leaves anyway, so it costs no round
-// trip. Each rule that needs INFO says in isLookDue when a look is due, and gets the reply in recordLook.
+// trip. Each rule that needs INFO says in dueLook when a look is due, and gets the reply in recordLook.
 
 import (
 	"context"
@@ -37,25 +37,41 @@ func (l *looks) state() eviction.State {
 // newLook returns the command of a look. It names no section, since Redis 6 accepts only one.
 func newLook(ctx context.Context) *redis.Cmd { return redis.NewCmd(ctx, "info") }
 
+// newLookAtReplicas returns the command of a look that shows only the replicas, and costs the server a tenth as much.
+func newLookAtReplicas(ctx context.Context) *redis.Cmd {
+	return redis.NewCmd(ctx, "info", "replication")
+}
+
 // greet logs in, with a first look, and returns the reply to HELLO.
 func (c *connection) greet(ctx context.Context) (*redis.Cmd, error) {
-	if c.node.transport.AcceptsEviction {
+	if t := c.node.transport; t.AcceptsEviction && !t.CountsReplicas {
 		return c.server.Hello(ctx, nil)
 	}
 	look := newLook(ctx)
+	sent := clock.Now()
 	hello, err := c.server.Hello(ctx, look)
 	if err == nil && !wire.ReadGreeting(hello.Val()).IsReplica {
-		c.node.recordLook(look)
+		c.node.recordLook(sent, look)
 	}
 	return hello, err
 }
 
-// isLookDue reports whether a look must precede these calls. Releases get none, since no reply would change them.
-func (p pipeline) isLookDue(calls []*call) bool {
-	if !p.node.looks.areNeeded.Load() || p.lane == releases || p.isCheck {
-		return false
+// dueLook returns the look that must precede these calls, or nil. Releases get none, since no reply would change them.
+func (p pipeline) dueLook(ctx context.Context, now clock.Instant, calls []*call) *redis.Cmd {
+	switch {
+	case p.lane == releases || p.isCheck:
+		return nil
+	case p.node.isEvictionLookDue(now, slices.ContainsFunc(calls, (*call).readsJob)):
+		return newLook(ctx)
+	case p.node.takeDueLook(now):
+		return newLookAtReplicas(ctx)
+	default:
+		return nil
 	}
-	return p.node.looks.state().IsLookDue(clock.Now(), slices.ContainsFunc(calls, (*call).readsJob))
+}
+
+func (n *node) isEvictionLookDue(now clock.Instant, readsJob bool) bool {
+	return n.looks.areNeeded.Load() && n.looks.state().IsLookDue(now, readsJob)
 }
 
 func (c *call) readsJob() bool {
@@ -66,9 +82,17 @@ func (c *call) readsJob() bool {
 	return isRead
 }
 
-// recordLook gives the reply of a look to the rules, and returns what they then know. It warns when locks begin to be
-// refused, since a call that waits shows no error.
-func (n *node) recordLook(look *redis.Cmd) eviction.State {
+// recordLook gives the rules the reply to a look that was sent at sent. It reports whether that look shows that the
+// server has evicted keys.
+func (n *node) recordLook(sent clock.Instant, look *redis.Cmd) (hasEvicted bool) {
+	n.countReplicas(sent, look)
+	hasAllSections := len(look.Args()) == 1
+	return hasAllSections && !n.transport.AcceptsEviction && n.recordEvictions(look).HasEvicted()
+}
+
+// recordEvictions returns what is known after a look. It warns when locks begin to be refused, since a call that waits
+// shows no error.
+func (n *node) recordEvictions(look *redis.Cmd) eviction.State {
 	l := &n.looks
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -109,13 +133,17 @@ func (t *Transport) IsEvicting(key string) bool {
 // refreshRefusal makes a look in a round trip of its own, if an old one would refuse some of these requests. The server
 // may have room again.
 func (p pipeline) refreshRefusal(ctx context.Context, requests []*request) error {
-	if p.node.evictionRefusal() == nil || !p.isLookDue(nil) || !slices.ContainsFunc(requests, (*request).beginsLease) {
+	if p.node.evictionRefusal() == nil || !slices.ContainsFunc(requests, (*request).beginsLease) {
+		return nil
+	}
+	sent := clock.Now()
+	if !p.node.isEvictionLookDue(sent, false) {
 		return nil
 	}
 	look := newLook(ctx)
 	err := p.roundTrip(ctx, look)
 	if err == nil {
-		p.node.recordLook(look)
+		p.node.recordLook(sent, look)
 	}
 	return err
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"example.com/tenure/internal/clock"
 	"example.com/tenure/internal/connect"
 	"example.com/tenure/internal/wire"
 )
@@ -183,10 +184,10 @@ func (p pipeline) eval(ctx context.Context, calls []*call) {
 
 // exchange makes one round trip, and gives each call its reply or its error.
 func (p pipeline) exchange(ctx context.Context, calls []*call) {
-	commands := make([]*redis.Cmd, 0, len(calls)+2)
-	var look *redis.Cmd
-	if p.isLookDue(calls) {
-		look = newLook(ctx)
+	commands := make([]*redis.Cmd, 0, len(calls)+3)
+	sent := clock.Now()
+	look := p.dueLook(ctx, sent, calls)
+	if look != nil {
 		commands = append(commands, look)
 	}
 	for _, call := range calls {
@@ -195,13 +196,13 @@ func (p pipeline) exchange(ctx context.Context, calls []*call) {
 		}
 		commands = append(commands, call.command)
 	}
-	var wait, hello *redis.Cmd
-	replicas := p.node.transport.Replicas
-	if p.replicaLimit() > 0 && !p.omitsWait {
+	var wait openWait
+	if limit := p.replicaLimit(); limit > 0 && !p.omitsWait {
 		// Append WAIT to this pipeline, since it covers only the earlier writes of its own connection.
-		wait = redis.NewCmd(ctx, "wait", replicas, p.replicaLimit().Milliseconds())
-		commands = append(commands, wait)
+		wait = p.node.newWait(ctx, limit)
+		commands = wait.appendTo(commands)
 	}
+	var hello *redis.Cmd
 	if p.lane == renewals && p.greeting.HasMode {
 		// Check the server's role with each pipeline of renewals, since a demoted primary keeps its connections open.
 		// HELLO comes last: a script may be held up by a failover's write pause, and run after the demotion.
@@ -212,7 +213,7 @@ func (p pipeline) exchange(ctx context.Context, calls []*call) {
 	if err == nil && hello != nil {
 		err = p.checkRole(hello)
 	}
-	hasEvicted := err == nil && look != nil && p.node.recordLook(look).HasEvicted()
+	hasEvicted := err == nil && look != nil && p.node.recordLook(sent, look)
 	for _, call := range calls {
 		call.err = err
 		if err == nil {
@@ -222,18 +223,23 @@ func (p pipeline) exchange(ctx context.Context, calls []*call) {
 			call.request.hasEvicted = hasEvicted
 		}
 	}
-	if wait == nil {
+	if wait.command == nil {
 		return
 	}
-	for _, call := range needingReplicas(calls) {
-		call.err = checkWait(wait, replicas)
+	written := needingReplicas(calls)
+	if len(written) == 0 {
+		return
+	}
+	err = p.judge(wait)
+	for _, call := range written {
+		call.err = err
 	}
 }
 
 // replicaLimit returns the timeout of the pipeline's WAIT, or zero if it waits for no replica. It is half of the
 // shortest time limit, which leaves time to report too few replicas.
 func (p pipeline) replicaLimit() time.Duration {
-	if p.node.transport.Replicas == 0 || p.lane == releases {
+	if !p.node.mustConfirm() || p.lane == releases {
 		return 0
 	}
 	return max(time.Millisecond, p.shortest/2)

@@ -91,6 +91,7 @@ func (s *source) askForPrimary(ctx context.Context, c *sourceConnection, withPee
 		Opinion:         topology.Opinion{Epoch: epoch, Address: primary.Address},
 		Health:          primary.Health,
 		RunID:           primary.ID,
+		Hearing:         primary.Hearing,
 		IsNewConnection: !c.hasNamedPrimary,
 	}
 	if withPeers {

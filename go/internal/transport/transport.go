@@ -23,7 +23,10 @@ type Config struct {
 	Logger                       *slog.Logger
 	AvoidsBatches                bool
 	AcceptsEviction              bool
-	Replicas                     int
+	// Replicas is how many must confirm each write. With CountsReplicas it is zero, and those must that each primary
+	// has shown.
+	Replicas       int
+	CountsReplicas bool
 	// MaxConnections limits the connections that carry attempts, releases and renewals to one primary, taken together.
 	MaxConnections int
 	// MaxGuardedCalls limits the reads and commits at one primary, taken together. With zero, the limit follows the
@@ -50,6 +53,9 @@ type Transport struct {
 
 	requests, answers atomic.Uint64
 	isReached         atomic.Bool
+	// hasGranted says that a caller has got a lock. From then on, a missing permission for WAIT is only a warning,
+	// since the program may depend on its locks.
+	hasGranted atomic.Bool
 
 	// closing is cancelled by EndAttempts, and ends all attempts. closed is cancelled by Close, and ends all background
 	// work.

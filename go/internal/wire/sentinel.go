@@ -4,6 +4,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Monitored is a primary or a sentinel, as one sentinel sees it.
@@ -13,6 +14,17 @@ type Monitored struct {
 	// the sentinel has reached the server.
 	ID     string
 	Health Health
+	// Hearing is set only for a primary.
+	Hearing Hearing
+}
+
+// Hearing is what a sentinel knows of its primary's last sign of life. It is zero if the sentinel does not show that.
+type Hearing struct {
+	IsShown bool
+	// Silence is how long the primary has not answered the sentinel's pings.
+	Silence time.Duration
+	// IsFailingOver says that this sentinel leads a failover.
+	IsFailingOver bool
 }
 
 // Health is what a sentinel's flags say about a server, from worst to best.
@@ -33,12 +45,22 @@ func ReadPrimary(master, hostAndPort any) (primary Monitored, epoch int64) {
 	fields := flatten(hostAndPort)
 	address := net.JoinHostPort(fields.Text(0), fields.Text(1))
 	primary = readMonitored(master)
+	primary.Hearing = readHearing(master)
 	if primary.Address != address {
 		// The two replies name different servers, so use the second address without the first reply's details. For a
 		// second after a failover, the sentinel that led it still describes the old primary, with the new epoch.
 		primary = Monitored{Address: address, Health: Disconnected}
 	}
 	return primary, parseNumber(field(master, "config-epoch"))
+}
+
+func readHearing(master any) Hearing {
+	silence := field(master, "last-ok-ping-reply")
+	return Hearing{
+		IsShown:       silence != "",
+		Silence:       time.Duration(parseNumber(silence)) * time.Millisecond,
+		IsFailingOver: slices.Contains(strings.Split(field(master, "flags"), ","), "failover_in_progress"),
+	}
 }
 
 // ReadSentinels reads the reply to SENTINEL SENTINELS.
