@@ -89,14 +89,13 @@ impl Judgement {
         !matches!(self.holding, Holding::Unknown(_))
     }
 
-    /// Whether the lock is worth listing: it is held, has waiters or a job, is changing hands, or
-    /// is unknown.
+    /// Whether the lock is worth listing: it is not known to be free, has waiters or a job, or is
+    /// changing hands.
     pub(crate) fn is_in_use(&self, lock: &Inspection) -> bool {
-        lock.held.is_some()
+        self.holding != Holding::Free
             || !lock.waiters.is_empty()
             || self.job.is_some()
             || self.activity.is_changing_hands
-            || !self.is_known()
     }
 
     pub(crate) fn last_run(&self) -> Option<&PastRun> {

@@ -287,7 +287,8 @@ impl Client {
         Self { prefix: self.prefix.followed_by(prefix.as_bytes(), None).into(), ..self.clone() }
     }
 
-    /// Lists the locks that are held, have waiters, or belong to a job.
+    /// Lists the locks that are held, have waiters, belong to a job, or cannot be acquired since
+    /// another program has overwritten one of their keys.
     ///
     /// A lock that exists throughout the listing appears exactly once; one that comes or goes may
     /// be missing. With several servers that vote, each lock appears as a majority has it.

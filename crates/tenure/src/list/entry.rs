@@ -9,7 +9,8 @@ use super::request::Found;
 use crate::{error::ConfigError, lock::Schedule};
 use crate::{error::NodeErrors, lock::PastRun};
 
-/// A lock that is held, has waiters, or belongs to a job. It contains no token.
+/// A lock that is held, has waiters, belongs to a job, or cannot be acquired since another program
+/// has overwritten one of its keys. It contains no token.
 ///
 /// ```
 /// # let client = tenure::blocking::Client::connect("memory://")?;

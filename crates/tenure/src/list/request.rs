@@ -24,14 +24,19 @@ pub(crate) struct ListRequest {
 }
 
 impl ListRequest {
-    /// Whether the lock is held, has waiters, belongs to a job, or has just been granted.
+    /// Whether the lock is held or blocked, has waiters, belongs to a job, or has just been granted.
     pub(super) fn wants(&self, sighting: &Sighting) -> bool {
+        // Data at a key that is known to be a lock's keeps everybody from acquiring that lock.
+        let is_key_of_lock = self.only.is_some() || sighting.inspection.last_number.is_some();
         // Some libraries, such as Redisson, keep a lock in a hash, which looks like ordinary data.
         // So if other libraries' locks are wanted, treat such a key as a lock if it has a TTL.
         let is_lock = |held: &Held| {
-            !held.is_data() || self.other_libraries && held.ttl_left != TtlLeft::Never
+            is_key_of_lock
+                || !held.is_data()
+                || self.other_libraries && held.ttl_left != TtlLeft::Never
         };
         sighting.inspection.held.as_ref().is_some_and(is_lock)
+            || sighting.inspection.fault.is_some()
             || !sighting.inspection.waiters.is_empty()
             || sighting.record.is_some()
             || sighting.inspection.since_last_grant().is_some_and(|age| age < self.granted_within)

@@ -209,6 +209,22 @@ fn locks_of_other_libraries_need_a_pattern_and_do_not_show_their_tokens() {
 }
 
 #[test]
+fn a_lock_whose_keys_are_overwritten_is_listed_but_other_data_is_not() {
+    let server = servers::private().start();
+    let client = connect(&server.url());
+    client.lock("used").acquire().unwrap().release().unwrap();
+    for command in ["HSET used a 1", "HSET unused a 1", "SET {junk}:tenure.fence x"] {
+        assert_eq!(server.cmd(&command.split(' ').collect::<Vec<_>>()).error(), None);
+    }
+    let [junk, unused, used] = ["junk", "unused", "used"].map(|key| LockKey::new(key).unwrap());
+    let wide = ListOptions::new().pattern("*").other_libraries(true);
+    for options in [ListOptions::new(), wide] {
+        assert_eq!(listed_keys(&client, options), [junk.clone(), used.clone()]);
+    }
+    assert_eq!(listed_keys(&client, ListOptions::new().only([unused.clone()])), [unused]);
+}
+
+#[test]
 fn more_shares_and_waiters_than_are_listed_are_counted_as_by_an_inspection() {
     servers::with_each_kind(|kind| {
         let server = servers::shared(kind);
