@@ -125,7 +125,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: Another program has overwritten a key beside a lock, so nobody can acquire it. Run tenure list.
+          summary: Another program has overwritten a key of a lock, so nobody can acquire it. Run tenure list.
       - alert: TenureLockNeverExpires
         expr: tenure_locks{state="no_expiry"} > 0
         for: 10m

@@ -84,7 +84,17 @@ pub(crate) fn slot_list(slots: &[u32]) -> String {
 
 /// Whether the holder has released the lock, which only stays held for its minimum hold.
 pub(crate) fn is_cooling_down(holder: &Holder) -> bool {
-    !holder.is_foreign() && holder.to_string().ends_with("cooling down")
+    label_before_release(holder).is_some()
+}
+
+/// Returns the label of the holder that has released a lock which is cooling down, and `None` for
+/// any other holder. The label is empty if it was too long to be kept.
+pub(crate) fn label_before_release(holder: &Holder) -> Option<String> {
+    let Holder::Tenure(label) = holder else { return None };
+    match label.to_string().strip_suffix("cooling down")? {
+        "" => Some(String::new()),
+        rest => rest.strip_suffix(", ").map(str::to_owned),
+    }
 }
 
 /// Who ran a job, when, and how that ended, for a run that does not hold its lock.

@@ -65,8 +65,9 @@ pub(super) fn command() -> Command {
         .after_long_help(format!(
             "Prints the address of the page, and serves it until a signal arrives. Prometheus\n\
              finds its metrics at /metrics. The dashboard samples the locks, so it may miss\n\
-             short holds. Once a minute it runs the checks of `tenure doctor`. It keeps running\n\
-             while servers are unreachable, and shows what is unknown.\n\n\
+             short holds. It runs the checks of `tenure doctor` once a minute, and every few\n\
+             seconds while a page is open. It keeps running while servers are unreachable, and\n\
+             shows what is unknown.\n\n\
              With --token-file, a browser asks for a user name and a password: give any name,\n\
              and the token. Other clients can send it as a bearer token. The dashboard speaks\n\
              plain HTTP, so put a proxy with TLS before it on a network that you do not trust.\n\n\

@@ -5,7 +5,7 @@
 
 use std::time::Instant;
 
-use tenure::{FencingToken, Holder};
+use tenure::{FencingToken, Holder, HolderLabel, error::NodeErrors};
 use tenure_core::Shown;
 
 use super::{
@@ -13,9 +13,12 @@ use super::{
     hold::LockState,
     table::{Counts, Row, TableQuery, Tally},
     timeline::{Span, Timeline, fence_of_holder},
+    trouble,
+    watched::Sample,
 };
 use crate::{
     duration::ms,
+    holder::{is_cooling_down, label_before_release},
     json::Object,
     key_argument,
     lock_json::{with_activity, with_job, with_terms},
@@ -52,10 +55,13 @@ pub(super) fn lock(board: &Board, name: &[u8], now: Instant) -> Object {
 
 /// The servers, with the findings of `doctor`.
 pub(super) fn servers(board: &Board, now: Instant) -> Object {
-    let checkup = board.checkup();
+    let checkup = board.checkup_for_page(now);
     let report = checkup.map(|checkup| checkup.report.as_ref());
+    let examined = report.and_then(Result::ok).into_iter().flat_map(|report| &report.servers);
+    let failures = examined.filter_map(|server| server.trouble.as_ref());
     status(board, now)
         .with("doctor", report.and_then(Result::ok).map(doctor_json))
+        .objects("doctor_causes", failures.map(trouble::of_server))
         .with("doctor_age_ms", checkup.map(|checkup| ago(checkup.began, now)))
         .with("doctor_error", report.and_then(Result::err).map(String::as_str))
 }
@@ -72,7 +78,8 @@ fn status(board: &Board, now: Instant) -> Object {
     let pattern = pattern.map(|pattern| Shown::new(pattern.as_encoded_bytes()).to_string());
     Object::new()
         .with("status", status)
-        .with("error", board.trouble().map(|(error, _)| error))
+        .with("error", board.trouble().map(|(error, _)| error.message()))
+        .objects("causes", board.trouble().into_iter().flat_map(|(error, _)| error.causes()))
         .with("down_ms", board.trouble().map(|(_, since)| ago(since, now)))
         .with("sample_age_ms", board.current().map(|current| ms(current.sample_age(now))))
         .with("interval_ms", ms(board.round_interval().unwrap_or_default()))
@@ -94,14 +101,16 @@ fn of_counts(counts: &Counts, is_truncated: bool) -> Object {
         .with("waiters", known(counts.waiters))
         .with("jobs", counts.jobs)
         .with("failed_jobs", known(counts.failed_jobs))
-        .with("missed_jobs", known(counts.missed_jobs));
+        .with("missed_jobs", known(counts.jobs_behind))
+        .with("vanished_jobs", counts.vanished_jobs);
     let add = |object: Object, (state, count): (LockState, u64)| object.with(state.id(), count);
     counts.by_state.iter().copied().fold(object, add)
 }
 
 fn of_row((name, lock): Row<'_>, now: Instant) -> Object {
     let inspection = &lock.sample.inspection;
-    let holder = inspection.held.as_ref().map(|held| &held.holder);
+    let judgement = &lock.sample.judgement;
+    let obstacle = lock.sample.obstacle().map(|obstacle| obstacle.to_string());
     let share_count = inspection.shares.as_ref().map(|shares| shares.count);
     let object = Object::new()
         .with("id", hex::encode(name))
@@ -109,14 +118,16 @@ fn of_row((name, lock): Row<'_>, now: Instant) -> Object {
         .with("shown", Shown::new(name).to_string())
         .with("kind", lock.sample.kind.as_str())
         .with("state", lock.lasting_state().map_or("in_use", LockState::id))
-        .with("reason", lock.sample.judgement.holding.reason());
+        .with("reason", obstacle.as_deref().or_else(|| judgement.holding.reason()));
     let object = with_activity(object, lock.activity()).with("leader", lock.has_leader());
-    let object = with_holders(object, holder, share_count)
+    let object = with_holders(object, lock.sample.holder(), share_count)
         .with("held_ms", lock.held_for(now).map(ms))
         .with("ttl_ms", lock.ttl_left(now).map(ms))
         .with("waiting", inspection.waiting)
-        .with("longest_wait_ms", lock.longest_wait(now).map(ms));
-    with_job(object, &lock.sample.judgement)
+        .with("longest_wait_ms", lock.longest_wait(now).map(ms))
+        .with("period_ms", judgement.last_run().and_then(|run| run.period_length).map(ms))
+        .with("vanished", lock.has_vanished());
+    with_job(object, judgement)
 }
 
 fn of_details((name, lock): Row<'_>, now: Instant) -> Object {
@@ -137,8 +148,17 @@ fn of_details((name, lock): Row<'_>, now: Instant) -> Object {
     of_row((name, lock), now)
         .with("argument", key_argument::of(name))
         .with("fence", fence_of_holder(inspection).map(FencingToken::get))
+        .objects("causes", causes(&lock.sample))
         .objects("waiters", waiters)
         .objects("shares", shares)
+}
+
+/// Why a lock is blocked or unknown.
+fn causes(sample: &Sample) -> Vec<Object> {
+    if let Some(obstacle) = sample.obstacle() {
+        return vec![trouble::of_obstacle(&obstacle)];
+    }
+    sample.errors.iter().flat_map(NodeErrors::iter).map(trouble::of_server).collect()
 }
 
 fn of_span(span: &Span, end: Option<Instant>, now: Instant) -> Object {
@@ -147,6 +167,7 @@ fn of_span(span: &Span, end: Option<Instant>, now: Instant) -> Object {
     let state = match (seen, holder) {
         (None, _) => "unknown",
         (Some(seen), _) if seen.activity.is_changing_hands => "changing_hands",
+        (Some(seen), _) if seen.is_blocked => "blocked",
         (Some(_), None) => "free",
         (Some(_), Some(_)) => "held",
     };
@@ -166,6 +187,7 @@ fn with_holders(object: Object, holder: Option<&Holder>, share_count: Option<u64
     let label = if share_count.is_none() { holder.and_then(label) } else { None };
     object
         .with("holder", label.as_deref())
+        .with("cooling_down", holder.is_some_and(is_cooling_down))
         .with("foreign", holder.is_some_and(Holder::is_foreign))
         .with("share_count", share_count)
 }
@@ -174,8 +196,15 @@ fn of_holder(holder: &Holder) -> Object {
     Object::new().with("holder", label(holder).as_deref())
 }
 
+/// The label that a client of tenure has chosen, without the English words that tenure adds to it
+/// or shows for an empty one.
 fn label(holder: &Holder) -> Option<String> {
-    (!holder.is_foreign()).then(|| holder.to_string())
+    if holder.is_foreign() {
+        return None;
+    }
+    let label = label_before_release(holder).unwrap_or_else(|| holder.to_string());
+    let is_empty = label == Holder::Tenure(HolderLabel::default()).to_string();
+    Some(if is_empty { String::new() } else { label })
 }
 
 fn ago(then: Instant, now: Instant) -> u64 {

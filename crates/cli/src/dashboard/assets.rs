@@ -20,6 +20,7 @@ pub(super) const ASSETS: &[(&str, &str, &str)] = &[
     ("/status.js", SCRIPT, include_str!("assets/status.js")),
     ("/table.js", SCRIPT, include_str!("assets/table.js")),
     ("/timeline.js", SCRIPT, include_str!("assets/timeline.js")),
+    ("/zh-causes.js", SCRIPT, include_str!("assets/zh-causes.js")),
     ("/zh-doctor.js", SCRIPT, include_str!("assets/zh-doctor.js")),
     ("/zh.js", SCRIPT, include_str!("assets/zh.js")),
 ];

@@ -7,14 +7,16 @@ use std::{
     time::{Duration, Instant},
 };
 
-use tenure::{LockKey, doctor::Report};
+use tenure::LockKey;
 use tenure_core::Shown;
 use tokio::{sync::Notify, time::timeout_at};
 
 use super::{
+    checkup::Checkup,
     demand::Demand,
     table::Row,
     timeline::{self, Span, Timeline},
+    trouble::Trouble,
     watched::{Sample, Watched},
 };
 use crate::{args::Selection, judgement::Job, messages::print_message};
@@ -108,10 +110,10 @@ pub(super) struct Board {
     demand: Demand,
     locks: BTreeMap<LockKey, Watched>,
     round: Option<Round>,
-    round_error: Option<String>,
+    round_error: Option<Trouble>,
     /// The last complete search for new locks.
     scan: Option<Scan>,
-    scan_error: Option<String>,
+    scan_error: Option<Trouble>,
     /// Whether no lock had a known state after the last round of samples. This is also true before
     /// the first round, and for an empty table.
     is_blind: bool,
@@ -138,13 +140,6 @@ struct Scan {
     began: Instant,
     /// The least time from the beginning of this scan to that of the next.
     interval: Duration,
-}
-
-/// One run of `doctor`.
-#[derive(Debug)]
-pub(super) struct Checkup {
-    pub(super) began: Instant,
-    pub(super) report: Result<Report, String>,
 }
 
 /// The methods that the sampler uses.
@@ -178,7 +173,7 @@ impl Board {
         round: Round,
         keys: Vec<LockKey>,
         mut samples: HashMap<LockKey, Sample>,
-        error: Option<String>,
+        error: Option<Trouble>,
     ) {
         for key in keys {
             // Skip a key that a scan has read since this round began, since the scan's sample may
@@ -201,7 +196,7 @@ impl Board {
     }
 
     /// Records a round that failed: the state of all locks is unknown since their last sample.
-    pub(super) fn record_failed_round(&mut self, error: String) {
+    pub(super) fn record_failed_round(&mut self, error: Trouble) {
         let capacity = timeline::capacity(self.locks.len());
         for lock in self.locks.values_mut().filter(|lock| lock.is_followed()) {
             lock.timeline.record(Span { from: lock.sample.answered, occupancy: None }, capacity);
@@ -233,8 +228,15 @@ impl Board {
         self.change_status(|board| board.scan_error = None);
     }
 
-    pub(super) fn record_failed_scan(&mut self, error: String) {
+    pub(super) fn record_failed_scan(&mut self, error: Trouble) {
         self.change_status(|board| board.scan_error = Some(error));
+    }
+
+    /// Whether `doctor` should run now.
+    pub(super) fn needs_checkup(&self, now: Instant) -> bool {
+        let has_page = self.demand.has_page();
+        let last = if has_page { self.checkup_for_page(now) } else { self.checkup() };
+        last.is_none_or(|last| last.is_due(now, has_page))
     }
 
     pub(super) fn record_checkup(&mut self, checkup: Checkup) {
@@ -266,7 +268,9 @@ impl Board {
         let had_trouble = self.trouble().is_some();
         change(self);
         match (had_trouble, self.trouble()) {
-            (false, Some((error, _))) => print_message(&format!("{error}; trying again")),
+            (false, Some((error, _))) => {
+                print_message(&format!("{}; trying again", error.message()));
+            }
             (true, None) => print_message("the servers answer again"),
             _ => return,
         }
@@ -296,15 +300,21 @@ impl Board {
     }
 
     /// Why some or all locks cannot be read, and since when.
-    pub(super) fn trouble(&self) -> Option<(&str, Instant)> {
-        let error = self.round_error.as_deref().or(self.scan_error.as_deref())?;
+    pub(super) fn trouble(&self) -> Option<(&Trouble, Instant)> {
+        let error = self.round_error.as_ref().or(self.scan_error.as_ref())?;
         Some((error, self.status_since))
     }
 
     /// Returns the latest run of `doctor`, unless an outage has begun or ended since that run
     /// began.
-    pub(super) fn checkup(&self) -> Option<&Checkup> {
+    fn checkup(&self) -> Option<&Checkup> {
         self.checkup.as_ref().filter(|checkup| checkup.began >= self.status_since)
+    }
+
+    /// Returns the latest run of `doctor`, if a page may show it as the present state. Outages go
+    /// unnoticed while no page is open, so a run from before the visit does not count.
+    pub(super) fn checkup_for_page(&self, now: Instant) -> Option<&Checkup> {
+        self.checkup().filter(|last| self.demand.is_of_this_visit(last.began) && last.is_fresh(now))
     }
 
     /// The time between two rounds; `None` before the first.

@@ -15,7 +15,7 @@ pub(super) enum LockState {
     NoExpiry,
     /// A renewal is overdue: the holder is dead, or does not renew.
     Expiring,
-    /// The holder has neither renewed nor missed a renewal since the first sample.
+    /// The samples do not show whether a renewal is overdue.
     Undecided,
     /// The holder has renewed, and the next renewal is not overdue.
     Renewing,
@@ -55,13 +55,24 @@ impl LockState {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct TtlSample {
     pub(super) left: Duration,
+    /// The time since the grant by the server's clock, if that is known.
+    pub(super) since_grant: Option<Duration>,
     pub(super) asked: Instant,
     pub(super) answered: Instant,
 }
 
 impl TtlSample {
-    /// Whether the key's expiry time has changed since an earlier sample, by more than the delays
-    /// of the two reads can explain.
+    /// Whether the lock was renewed since an earlier sample. The TTL also moves if the server's
+    /// clock is stepped, or a replica with another clock takes over, but the expiry time stays then.
+    fn is_renewal_of(self, earlier: Self) -> bool {
+        let expiry = |sample: Self| Some(sample.since_grant? + sample.left);
+        let expiries = expiry(self).zip(expiry(earlier));
+        let has_same_expiry = expiries.is_some_and(|(now, then)| now.abs_diff(then) <= CLOCK_SLACK);
+        self.has_moved_since(earlier) && !has_same_expiry
+    }
+
+    /// Whether the TTL differs from that of an earlier sample by more than the time between the
+    /// two reads can explain.
     fn has_moved_since(self, earlier: Self) -> bool {
         let least_passed = self.asked.saturating_duration_since(earlier.answered);
         let most_passed = self.answered.saturating_duration_since(earlier.asked);
@@ -85,7 +96,8 @@ pub(super) struct Hold {
     latest: TtlSample,
     /// The first TTL that was seen since the last renewal. The whole TTL is at least as long.
     first_left: Duration,
-    has_renewed: bool,
+    /// The earliest time at which the last renewal may have happened; `None` if none was seen.
+    renewed_after: Option<Instant>,
 }
 
 impl Hold {
@@ -93,11 +105,11 @@ impl Hold {
     pub(super) fn after(before: Option<Self>, grant: Grant, latest: TtlSample) -> Self {
         let first_left = latest.left;
         match before {
-            Some(hold) if hold.grant == grant && latest.has_moved_since(hold.latest) => {
-                Self { grant, latest, first_left, has_renewed: true }
+            Some(hold) if hold.grant == grant && latest.is_renewal_of(hold.latest) => {
+                Self { grant, latest, first_left, renewed_after: Some(hold.latest.asked) }
             }
             Some(hold) if hold.grant == grant => Self { latest, ..hold },
-            _ => Self { grant, latest, first_left, has_renewed: false },
+            _ => Self { grant, latest, first_left, renewed_after: None },
         }
     }
 
@@ -106,11 +118,20 @@ impl Hold {
         // renewal is overdue.
         if self.latest.left < self.first_left / 2 {
             LockState::Expiring
-        } else if self.has_renewed {
+        } else if self.has_renewed_in_time() {
             LockState::Renewing
         } else {
             LockState::Undecided
         }
+    }
+
+    /// Whether at least half of the whole TTL is certainly left. The whole TTL is what is left plus
+    /// the time since the renewal, and that renewal may lie anywhere between two distant samples.
+    fn has_renewed_in_time(&self) -> bool {
+        self.renewed_after.is_some_and(|earliest| {
+            let most_passed = self.latest.answered.saturating_duration_since(earliest);
+            most_passed <= self.latest.left.saturating_add(CLOCK_SLACK)
+        })
     }
 }
 
@@ -129,6 +150,7 @@ mod tests {
         for [fence, asked, answered, left] in samples {
             let sample = TtlSample {
                 left: Duration::from_millis(*left),
+                since_grant: Some(Duration::from_millis(*asked)),
                 asked: start + Duration::from_millis(*asked),
                 answered: start + Duration::from_millis(*answered),
             };
@@ -151,6 +173,24 @@ mod tests {
         ];
         let expected = [Undecided, Undecided, Renewing, Renewing, Expiring, Renewing];
         assert_eq!(states(&samples), expected);
+    }
+
+    #[test]
+    fn a_renewal_somewhere_in_a_long_gap_is_no_sign_of_life() {
+        let samples = [[1, 0, 1, 18_000], [1, 29_000, 29_001, 7_000], [1, 33_000, 33_001, 3_000]];
+        assert_eq!(states(&samples), [Undecided, Undecided, Expiring]);
+    }
+
+    #[test]
+    fn a_renewal_early_in_a_short_gap_is_no_lasting_sign_of_life() {
+        let samples = [[1, 0, 1, 21_000], [1, 10_000, 10_001, 21_000], [1, 18_000, 18_001, 13_000]];
+        assert_eq!(states(&samples), [Undecided, Renewing, Undecided]);
+    }
+
+    #[test]
+    fn scrapes_every_15_seconds_see_the_default_ttl_renewed() {
+        let samples = [[1, 0, 1, 25_000], [1, 15_000, 15_001, 20_000], [1, 30_000, 30_001, 25_000]];
+        assert_eq!(states(&samples), [Undecided, Renewing, Renewing]);
     }
 
     #[test]

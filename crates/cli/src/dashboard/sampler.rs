@@ -12,15 +12,17 @@ use std::{
     time::{Duration, Instant},
 };
 
-use tenure::{Client, Lock, LockKey, error::ListError, list::ListOptions};
+use tenure::{Client, Lock, LockKey, doctor, error::ListError, list::ListOptions};
 use tokio::time::{sleep, timeout};
 
 use super::{
-    board::{Checkup, Round, SharedBoard},
+    board::{Round, SharedBoard},
+    checkup::Checkup,
     deployment::Deployment,
+    trouble::Trouble,
     watched::{RECENT, Sample},
 };
-use crate::{duration::seconds, failure::chain};
+use crate::failure::chain;
 
 /// Reads the servers, and writes the samples to the shared board.
 #[derive(Debug)]
@@ -37,7 +39,7 @@ pub(super) struct Sampler {
 struct Reading {
     samples: HashMap<LockKey, Sample>,
     /// Why some of the samples are unknown.
-    error: Option<String>,
+    error: Option<Trouble>,
 }
 
 impl Sampler {
@@ -58,6 +60,9 @@ impl Sampler {
             let began = Instant::now();
             let released_before = std::mem::take(&mut just_released);
             let discover = |key: LockKey, sample: Sample| {
+                if is_trial(&key) {
+                    return;
+                }
                 if !sample.is_in_use() {
                     // Add a free lock only if it was granted again since the previous scan. Most
                     // keys are used only once, and would flood the table.
@@ -79,7 +84,7 @@ impl Sampler {
                     pause
                 }
                 Err(error) => {
-                    self.board.lock().record_failed_scan(chain(&error));
+                    self.board.lock().record_failed_scan(Trouble::Failed(error));
                     // A failed scan may still have scanned all shards but one, so pause after a
                     // failure as well.
                     took.max(MIN_SCAN_PAUSE)
@@ -108,7 +113,7 @@ impl Sampler {
                     let round = Round { began, ended, interval: took + ROUND_PAUSE };
                     self.board.lock().record_round(round, keys, samples, error);
                 }
-                Err(error) => self.board.lock().record_failed_round(chain(&error)),
+                Err(error) => self.board.lock().record_failed_round(Trouble::Failed(error)),
             }
             self.board.change_demand(|demand| demand.round.tried = Some(began));
             sleep(ROUND_PAUSE).await;
@@ -147,7 +152,7 @@ impl Sampler {
             let listed = self.list(options, |key, sample| drop(samples.insert(key, sample))).await;
             let error = match listed {
                 Ok(()) => None,
-                Err(error @ ListError::Incomplete { .. }) => Some(chain(&error)),
+                Err(error @ ListError::Incomplete { .. }) => Some(Trouble::Failed(error)),
                 Err(error) => return Err(error),
             };
             Ok(Reading { samples, error })
@@ -155,8 +160,7 @@ impl Sampler {
         if let Ok(samples) = timeout(limit, &mut reading).await {
             return samples;
         }
-        let error = format!("the servers did not answer within {}", seconds(limit));
-        self.board.lock().record_failed_round(error);
+        self.board.lock().record_failed_round(Trouble::Silence(limit));
         reading.await
     }
 
@@ -180,16 +184,21 @@ impl Sampler {
     async fn checkups(&self) -> Infallible {
         self.deployment.learn_name(&self.client).await;
         loop {
-            let last = self.board.lock().checkup().map(|checkup| checkup.began);
-            if last.is_none_or(|began| began.elapsed() >= CHECKUP_INTERVAL) {
-                let began = Instant::now();
+            let began = Instant::now();
+            if self.board.lock().needs_checkup(began) {
                 let report =
                     self.trial.doctor_for_monitoring().await.map_err(|error| chain(&error));
-                self.board.lock().record_checkup(Checkup { began, report });
+                self.board.lock().record_checkup(Checkup { began, ended: Instant::now(), report });
             }
             sleep(ROUND_PAUSE).await;
         }
     }
+}
+
+/// Whether this is a trial lock of `doctor`, which the dashboard itself keeps acquiring. In a
+/// cluster, such keys have a number before their closing brace.
+fn is_trial(key: &LockKey) -> bool {
+    doctor::KEY.strip_suffix(b"}").is_some_and(|stem| key.as_bytes().starts_with(stem))
 }
 
 /// Returns the pause after a scan, chosen so that scanning takes about a tenth of the time at most.
@@ -215,10 +224,6 @@ const SAMPLE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The time that reading one lock is expected to take. It is used to estimate the duration of a
 /// pass, since after an idle period there may be many more locks than in the last pass.
 const TIME_PER_LOCK: Duration = Duration::from_micros(100);
-
-/// The time between two runs of `doctor`. Each acquires a trial lock, and what it checks seldom
-/// changes.
-const CHECKUP_INTERVAL: Duration = Duration::from_secs(60);
 
 #[cfg(test)]
 mod tests {

@@ -10,7 +10,7 @@ use tenure::HolderLabel;
 use tenure_core::Shown;
 
 use super::{hold::LockState, watched::Watched};
-use crate::judgement::{Holding, Job, JobSchedule, Outcome};
+use crate::judgement::{Job, JobSchedule, Outcome};
 
 /// A lock with its key, which lacks the dashboard's prefix.
 pub(super) type Row<'a> = (&'a [u8], &'a Watched);
@@ -18,7 +18,7 @@ pub(super) type Row<'a> = (&'a [u8], &'a Watched);
 /// The rows that a page asks for.
 #[derive(Debug)]
 pub(super) struct TableQuery {
-    /// The text to search for in keys and labels, in lower case.
+    /// The text to search for in keys and labels, in lower case and without white space around it.
     filter: String,
     state: Option<LockState>,
     group: Option<Group>,
@@ -41,6 +41,7 @@ enum SortKey<'a> {
     ChangingHands,
     Calm,
     State(Option<LockState>),
+    VanishedJob,
     MissedJob,
     Job(Outcome),
     RetiredJob,
@@ -76,7 +77,7 @@ impl TableQuery {
             return Err("limit is not a number from 0 to 1000");
         };
         Ok(Self {
-            filter: value("filter").unwrap_or_default().to_lowercase(),
+            filter: value("filter").unwrap_or_default().trim().to_lowercase(),
             state,
             group,
             column: column(value("sort").unwrap_or("key")).ok_or("sort is not a column")?,
@@ -105,7 +106,7 @@ impl TableQuery {
         let contains = |text: String| text.to_lowercase().contains(&self.filter);
         let has_text = || {
             contains(Shown::new(key).at_most(usize::MAX).to_string())
-                || lock.label().is_some_and(|label| contains(label.to_string()))
+                || lock.labels().any(|label| contains(label.to_string()))
         };
         self.state.is_none_or(|state| Some(state) == lock.lasting_state())
             && self.group.is_none_or(|has| has(lock))
@@ -118,9 +119,10 @@ fn group(name: &str) -> Option<Group> {
         "overloaded" => |lock| lock.activity().is_overloaded(),
         "changing_hands" => |lock| lock.activity().is_changing_hands,
         "waited" => |lock| lock.waiting() > Some(0),
-        "jobs" => |lock| lock.job().is_some(),
+        "jobs" => |lock| lock.job().is_some() || lock.has_vanished(),
+        "vanished_jobs" => Watched::has_vanished,
         "failed_jobs" => |lock| lock.job().and_then(Job::has_failed) == Some(true),
-        "missed_jobs" => |lock| lock.job().and_then(Job::has_missed) == Some(true),
+        "missed_jobs" => |lock| lock.job().and_then(Job::is_behind) == Some(true),
         _ => return None,
     })
 }
@@ -149,9 +151,10 @@ fn column(name: &str) -> Option<Column> {
         },
         "longest_wait" => |(_, lock), now| Time(lock.longest_wait(now)),
         "job" => |(_, lock), _| match lock.job() {
-            Some(job) if job.has_missed() == Some(true) => SortKey::MissedJob,
+            Some(job) if job.is_behind() == Some(true) => SortKey::MissedJob,
             Some(job) if job.is_retired() => SortKey::RetiredJob,
             Some(job) => SortKey::Job(job.outcome),
+            None if lock.has_vanished() => SortKey::VanishedJob,
             None => SortKey::NoJob,
         },
         "last_run" => {
@@ -196,9 +199,14 @@ pub(super) struct Counts {
     /// The locks that have waiters.
     pub(super) waited: Tally,
     pub(super) waiters: Tally,
+    /// The jobs, including those that have vanished.
     pub(super) jobs: u64,
+    pub(super) vanished_jobs: u64,
     pub(super) failed_jobs: Tally,
+    /// The jobs that have missed a scheduled time.
     pub(super) missed_jobs: Tally,
+    /// The jobs that have missed a scheduled time, or are overdue.
+    pub(super) jobs_behind: Tally,
 }
 
 impl Counts {
@@ -210,13 +218,16 @@ impl Counts {
                 *count += u64::from(Some(*state) == lock.lasting_state());
             }
             counts.total += 1;
-            counts.held += u64::from(lock.sample.judgement.holding == Holding::Held);
+            counts.held += u64::from(lock.sample.holder().is_some());
             counts.overloaded.add(lock.activity().overloaded);
             counts.changing_hands += u64::from(lock.activity().is_changing_hands);
             counts.waited.add(lock.waiting().map(|count| count > 0));
             counts.waiters.add(lock.waiting());
             if let Some(job) = lock.job() {
                 counts.add_job(job);
+            } else if lock.has_vanished() {
+                counts.jobs += 1;
+                counts.vanished_jobs += 1;
             }
         }
         counts
@@ -227,8 +238,11 @@ impl Counts {
         self.failed_jobs.add(job.has_failed());
         let has_no_schedule =
             job.outcome != Outcome::Unknown && matches!(job.schedule, JobSchedule::None);
-        if !has_no_schedule {
+        if has_no_schedule {
+            self.jobs_behind.add(Some(job.is_overdue() == Some(true)));
+        } else {
             self.missed_jobs.add(job.has_missed());
+            self.jobs_behind.add(job.is_behind());
         }
     }
 }

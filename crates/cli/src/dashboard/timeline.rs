@@ -7,12 +7,14 @@ use std::{
 
 use tenure::{FencingToken, Holder, Inspection};
 
+use super::obstacle::Obstacle;
 use crate::judgement::Activity;
 
 /// Who held a lock, and who waited for it.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Occupancy {
     pub(super) activity: Activity,
+    pub(super) is_blocked: bool,
     pub(super) holder: Option<Holder>,
     pub(super) share_count: Option<u64>,
     /// The fencing token of the holder, or of the latest share.
@@ -29,10 +31,13 @@ impl Occupancy {
             // sampled holder until the next sample, although its hold is much shorter.
             return Self { activity, ..Self::default() };
         }
-        let holder = inspection.held.as_ref().map(|held| held.holder.clone());
+        let is_blocked = Obstacle::of(inspection).is_some();
+        let held = inspection.held.as_ref().filter(|_| !is_blocked);
+        let holder = held.map(|held| held.holder.clone());
         let waiters = inspection.waiters.iter().take(MAX_WAITERS);
         Self {
             activity,
+            is_blocked,
             fence: fence_of_holder(inspection),
             holder,
             share_count: inspection.shares.as_ref().map(|shares| shares.count),

@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use tenure::{
     Holder, HolderLabel, Inspection, LockKey, TtlLeft,
+    error::NodeErrors,
     list::{ListedLock, LockKind},
 };
 
@@ -11,6 +12,7 @@ use super::{
     election::Election,
     hold::{Hold, LockState, TtlSample},
     job_results::JobResults,
+    obstacle::Obstacle,
     timeline::{MAX_SAMPLE_DISTANCE, Occupancy, Span, Timeline},
 };
 use crate::{
@@ -27,6 +29,8 @@ pub(super) struct Sample {
     pub(super) kind: LockKind,
     pub(super) inspection: Inspection,
     pub(super) judgement: Judgement,
+    /// Why the lock's state is unknown.
+    pub(super) errors: Option<NodeErrors>,
     pub(super) asked: Instant,
     pub(super) answered: Instant,
 }
@@ -35,8 +39,8 @@ impl Sample {
     /// Converts an entry of a listing, which has just arrived, into its key and its sample.
     pub(super) fn of(listed: ListedLock, asked: Instant) -> (LockKey, Self) {
         let judgement = Judgement::of_listed(&listed);
-        let ListedLock { key, kind, inspection, .. } = listed;
-        (key, Self { kind, inspection, judgement, asked, answered: Instant::now() })
+        let ListedLock { key, kind, inspection, unknown: errors, .. } = listed;
+        (key, Self { kind, inspection, judgement, errors, asked, answered: Instant::now() })
     }
 
     /// Builds the next sample for a lock that a listing no longer includes, which means that the
@@ -44,6 +48,7 @@ impl Sample {
     pub(super) fn vacated(&self, asked: Instant, answered: Instant) -> Self {
         let mut inspection = self.inspection.clone();
         inspection.held = None;
+        inspection.fault = None;
         inspection.has_leader = false;
         inspection.shares = None;
         inspection.waiters.clear();
@@ -54,7 +59,7 @@ impl Sample {
         let overloaded = inspection.waiting.map(|_| false);
         let activity = Activity { overloaded, is_changing_hands: false };
         let judgement = Judgement { holding: Holding::Free, activity, job: None };
-        Self { kind: self.kind, inspection, judgement, asked, answered }
+        Self { kind: self.kind, inspection, judgement, errors: None, asked, answered }
     }
 
     /// Whether the servers knew if the lock is held.
@@ -62,18 +67,28 @@ impl Sample {
         self.judgement.is_known()
     }
 
+    pub(super) fn obstacle(&self) -> Option<Obstacle> {
+        Obstacle::of(&self.inspection)
+    }
+
+    /// Who holds the lock. Data that blocks the lock's key is no holder.
+    pub(super) fn holder(&self) -> Option<&Holder> {
+        let held = self.inspection.held.as_ref().filter(|_| self.obstacle().is_none())?;
+        Some(&held.holder)
+    }
+
     /// Fills in what this sample lacks from the previous one. An unused lock keeps its kind. If the
     /// servers report neither the lock's state nor a job, the lock also keeps its kind, and its
-    /// earlier job is marked as unknown.
-    fn inherit(&mut self, before: &Self) {
+    /// earlier job is marked as unknown, even one that had vanished.
+    fn inherit(&mut self, before: &Watched) {
         if !self.is_in_use() {
-            self.kind = before.kind;
+            self.kind = before.sample.kind;
         }
         if self.is_known() || self.judgement.job.is_some() {
             return;
         }
-        self.kind = before.kind;
-        if before.judgement.job.is_some() {
+        self.kind = before.sample.kind;
+        if before.job().is_some() || before.has_vanished() {
             self.judgement.job = Some(Job::UNKNOWN);
         }
     }
@@ -113,7 +128,7 @@ impl Watched {
     /// `spans` limits the length of the timeline.
     pub(super) fn after(before: Option<Self>, mut sample: Sample, spans: usize) -> Self {
         if let Some(before) = &before {
-            sample.inherit(&before.sample);
+            sample.inherit(before);
         }
         let new_grants = before.as_ref().map_or(0, |before| before.new_grants_with(&sample));
         sample.judgement.activity.is_changing_hands = new_grants >= CHANGING_HANDS;
@@ -138,6 +153,7 @@ impl Watched {
             (Holding::Unknown(_), _) => (LockState::Unknown, hold),
             (Holding::Blocked(_), _) => (LockState::Blocked, None),
             (Holding::Free, _) | (Holding::Held, None) => (LockState::Free, None),
+            (Holding::Held, _) if sample.obstacle().is_some() => (LockState::Blocked, None),
             (Holding::Held, Some(held)) if is_cooling_down(&held.holder) => {
                 (LockState::CoolingDown, None)
             }
@@ -145,7 +161,9 @@ impl Watched {
                 TtlLeft::Never => (LockState::NoExpiry, None),
                 TtlLeft::Ends(left) => {
                     let grant = (held.holder.clone(), sample.inspection.last_number);
-                    let hold = Hold::after(hold, grant, TtlSample { left, asked, answered });
+                    let since_grant = sample.inspection.since_last_grant();
+                    let ttl = TtlSample { left, since_grant, asked, answered };
+                    let hold = Hold::after(hold, grant, ttl);
                     (hold.state(), Some(hold))
                 }
             },
@@ -200,6 +218,17 @@ impl Watched {
             Holder::Tenure(label) if inspection.shares.is_none() => Some(label),
             _ => None,
         }
+    }
+
+    /// The labels of the holder, of the listed readers or permit holders, and of the job's last run.
+    pub(super) fn labels(&self) -> impl Iterator<Item = &HolderLabel> {
+        let shares = self.sample.inspection.shares.iter().flat_map(|shares| &shares.holders);
+        let of_shares = shares.filter_map(|one| match &one.holder {
+            Holder::Tenure(label) => Some(label),
+            _ => None,
+        });
+        let of_run = self.sample.judgement.last_run().map(|run| &run.holder);
+        self.label().into_iter().chain(of_shares).chain(of_run)
     }
 
     /// The time since the sample.

@@ -48,6 +48,12 @@ impl Job {
         let longest_gap = run.period_length?.saturating_mul(2);
         Some(run.began_ago? > longest_gap.max(MIN_GAP))
     }
+
+    /// Whether the job has missed a run or is overdue; `None` if neither can be judged.
+    #[cfg(feature = "dashboard")]
+    pub(crate) fn is_behind(&self) -> Option<bool> {
+        self.has_missed().max(self.is_overdue())
+    }
 }
 
 /// What has become of a run. Those that need attention come first.

@@ -4,9 +4,19 @@
 /** @import { Route } from "./route.js" */
 
 /**
+ * @typedef {object} Cause One part of an English explanation, for the other languages.
+ * @property {string} kind
+ * @property {string | null} node the server that has failed
+ * @property {string | null} words what the server or the system said
+ * @property {boolean} [is_store]
+ * @property {string} [summary] how an English text that quotes the server's failure begins
+ */
+
+/**
  * @typedef {object} Envelope What every answer has.
  * @property {"starting" | "live" | "partial" | "down"} status "partial" if only some locks are known
  * @property {string | null} error
+ * @property {Cause[]} causes those of `error`
  * @property {number | null} down_ms
  * @property {number} interval_ms
  * @property {boolean} scanning
@@ -24,6 +34,7 @@
 /**
  * @typedef {object} Holding Who holds a lock.
  * @property {string | null} holder
+ * @property {boolean} cooling_down `holder` has released the lock, and its minimum hold continues
  * @property {boolean} foreign
  * @property {number | null} share_count
  */
@@ -68,6 +79,8 @@
  *   ttl_ms: number | null,
  *   waiting: number | null,
  *   longest_wait_ms: number | null,
+ *   period_ms: number | null,
+ *   vanished: boolean,
  *   job: Job | null,
  *   last_run: Run | null,
  *   schedule?: Schedule,
@@ -76,7 +89,7 @@
  */
 
 /**
- * @typedef {Record<State | "total" | "jobs" | "changing_hands", number>
+ * @typedef {Record<State | "total" | "jobs" | "vanished_jobs" | "changing_hands", number>
  *   & Record<"overloaded" | "waited" | "failed_jobs" | "missed_jobs", number | null>} Counts
  */
 
@@ -91,7 +104,7 @@
 
 /**
  * @typedef {object} Claim A waiter or a share.
- * @property {string | null} holder `null` if it has no label
+ * @property {string | null} holder `null` for another library
  * @property {number} [permits]
  * @property {number | null} [limit] `null` for a reader
  */
@@ -99,6 +112,7 @@
 /**
  * @typedef {Lock & {
  *   argument: string,
+ *   causes: Cause[],
  *   fence: number | null,
  *   waiters: (Claim & { waiting_ms: number | null })[],
  *   shares: (Claim & { ttl_ms: number })[],
@@ -109,7 +123,7 @@
  * @typedef {Holding & {
  *   from_ms_ago: number,
  *   to_ms_ago: number | null,
- *   state: "held" | "free" | "changing_hands" | "unknown",
+ *   state: "held" | "free" | "blocked" | "changing_hands" | "unknown",
  *   overloaded: boolean,
  *   fence: number | null,
  *   waiting: number | null,
@@ -167,12 +181,18 @@
  * @typedef {Envelope & {
  *   deployment: string | null,
  *   doctor: Report | null,
+ *   doctor_causes: Cause[],
  *   doctor_age_ms: number | null,
  *   doctor_error: string | null,
  * }} Servers
  */
 
 /** @typedef {{ locks: Locks, servers: Servers, detail: Detail | null }} Sample */
+
+/**
+ * @typedef {"timeout" | "network" | number} Failure Why the dashboard gave no sample. A number is
+ *   the status of its answer.
+ */
 
 /**
  * The number of rows on a page of the table. The dashboard's HTTP server filters and sorts the
@@ -209,6 +229,18 @@ export async function fetchSample(route) {
 }
 
 /**
+ * Classifies a rejection of `fetchSample`, since the browser's own message is always in English.
+ * @param {Error} error
+ * @returns {Failure}
+ */
+export function failureOf(error) {
+  if (error.cause instanceof Response) {
+    return error.cause.status;
+  }
+  return error.name === "TimeoutError" ? "timeout" : "network";
+}
+
+/**
  * @param {string} path
  * @param {Record<string, string>} parameters
  */
@@ -219,7 +251,7 @@ async function get(path, parameters) {
   url.search = String(new URLSearchParams(Object.entries(parameters).filter(([, value]) => value)));
   const response = await fetch(url, { signal: AbortSignal.timeout(TIME_LIMIT_MS) });
   if (!response.ok) {
-    throw new Error(`HTTP ${response.status} ${response.statusText}`);
+    throw new Error(`HTTP ${response.status}`, { cause: response });
   }
   return response.json();
 }

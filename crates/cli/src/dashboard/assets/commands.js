@@ -17,7 +17,9 @@ let feedback = { id: "", isCopied: false, until: 0 };
  * @param {string} prefix
  */
 export function commands(lock, prefix) {
-  const words = prefix ? `--prefix=${quoted(prefix)} ${lock.argument}` : lock.argument;
+  // Give even an empty prefix, or one from the shell's variable or configuration would select
+  // another lock.
+  const words = `--prefix=${quoted(prefix)} ${lock.argument}`;
   return [
     command("status", `tenure status ${words}`),
     isHeld(lock) && command("wait", `tenure wait ${words}`),

@@ -11,6 +11,7 @@ import {
   holder,
   isHeld,
   kind,
+  label,
   leadership,
   name,
   ttl,
@@ -74,7 +75,8 @@ function present(lock) {
       badge(lock.state, texts.states[lock.state]),
       texts.stateMeanings[lock.state],
     ),
-    lock.reason !== null && html("p", { id: "reason" }, errorMessage(lock.reason)),
+    lock.reason !== null &&
+      html("p", { id: "reason" }, errorMessage(texts.reason(lock.reason, lock.causes))),
     facts([
       [texts.holder, holder(lock, lock.kind)],
       [texts.columns.held, lock.held_ms !== null && duration(lock.held_ms)],
@@ -120,10 +122,10 @@ function claims(items, total) {
 }
 
 /**
- * @param {Claim} who
+ * @param {Claim} claimant
  * @param {string} time
  */
-function claim({ holder: label, permits, limit }, time) {
+function claim({ holder: who, permits, limit }, time) {
   let share = "";
   if (permits !== undefined) {
     share = limit ? texts.permits(permits, limit) : texts.reader;
@@ -131,7 +133,7 @@ function claim({ holder: label, permits, limit }, time) {
   return html(
     "li",
     {},
-    name(label ?? NONE),
+    label(who ?? NONE),
     html("span", { class: "note" }, share),
     html("span", {}, time),
   );

@@ -1,6 +1,6 @@
 // The texts in English. TypeScript checks that each other language has all of them.
 
-/** @import { Crash, Finding, Guarantee } from "./api.js" */
+/** @import { Cause, Crash, Finding, Guarantee } from "./api.js" */
 
 export const en = {
   language: "en",
@@ -37,6 +37,13 @@ export const en = {
         "Check that “tenure dashboard” still runs, and that you can reach it.",
     },
   },
+  failures: {
+    timeout: "The request timed out.",
+    network: "The connection failed.",
+  },
+  httpStatus: (/** @type {number} */ status) => `The answer had the HTTP status ${status}.`,
+  /** @type {(english: string, causes: Cause[]) => string} */
+  reason: (english) => english,
   downFor: (/** @type {string} */ time) => `This began ${time} ago. `,
   retrying: "This page keeps trying.",
   seeFindings: "See the findings",
@@ -85,6 +92,7 @@ export const en = {
     unknown: "Unknown",
     failed_jobs: "Failed",
     missed_jobs: "Missed a run",
+    vanished_jobs: "Vanished",
   },
   stateMeanings: {
     overloaded:
@@ -95,12 +103,13 @@ export const en = {
     renewing: "The holder is alive and renews its lease.",
     expiring: "No renewal came: the holder is dead, or does not renew. The lock ends with its TTL.",
     no_expiry: "The key has no TTL. It may be data, such as a counter: find out what wrote it.",
-    undecided: "The lock is held. The dashboard has seen no renewal yet, and none is overdue.",
+    undecided: "The lock is held. The samples do not show yet whether its holder still renews it.",
     cooling_down: "The holder has finished. The lock stays until its minimum hold is over.",
     free: "Nobody holds the lock.",
     blocked: "Nobody holds the lock, but it cannot be acquired.",
     unknown: "The lock may be held or free.",
   },
+  noLabel: "(no label)",
   foreignHolder: "another library",
   /** @type {(count: number, kind?: string) => string} */
   holders: (count, kind) => {
@@ -109,6 +118,9 @@ export const en = {
   },
   scanning: "The first search for locks is under way, so the table may be incomplete.",
   truncated: "There are more locks than the dashboard follows. Start it with a pattern.",
+  vanishedJobs: (/** @type {number} */ count) =>
+    `${count === 1 ? "The record of 1 job is" : `The records of ${count} jobs are`} gone. ` +
+    "A server has lost data, or no run came for so long that a record expired.",
   none: {
     locks:
       "There are no locks. To see those of other libraries, start the dashboard with a pattern.",
@@ -151,7 +163,11 @@ export const en = {
   missed: "Missed",
   overdue: "Overdue",
   noneMissed: "None",
+  vanishedJob: "Its record is gone. If the job is no longer in use, run “tenure retire”.",
+  scheduleUnknown: "The schedule cannot be read: ",
   expression: "Expression",
+  period: "Period",
+  every: (/** @type {string} */ time) => `about every ${time}`,
   began: "Began",
   took: "Took",
   exitCode: "Exit code",
@@ -214,6 +230,6 @@ export const en = {
   guarantee: (guarantee) => guarantee,
   /** @type {(crash: Crash) => string} */
   crash: (crash) => crash.meaning,
-  /** @type {(finding: Finding) => { meaning: string, remedy: string }} */
+  /** @type {(finding: Finding, causes: Cause[]) => { meaning: string, remedy: string }} */
   finding: (finding) => finding,
 };

@@ -45,6 +45,29 @@ export function interval(ms) {
   return ms < 10_000 ? `${Math.max(Math.round(ms / 500), 1) / 2}${texts.units.s}` : duration(ms);
 }
 
+/**
+ * Formats the period of a job. The servers' records give it only to about 1%, so it is rounded to
+ * the largest unit that fits that well.
+ * @param {number} ms
+ */
+export function period(ms) {
+  const { d, h, m, s } = texts.units;
+  /** @type {[number, string][]} */
+  const units = [
+    [86_400_000, d],
+    [3_600_000, h],
+    [60_000, m],
+    [1000, s],
+  ];
+  for (const [size, unit] of units) {
+    const whole = Math.round(ms / size);
+    if (Math.abs(whole * size - ms) <= ms / 100) {
+      return `${whole}${unit}`;
+    }
+  }
+  return `${(ms / 1000).toFixed(1)}${s}`;
+}
+
 /** @param {number | null} value */
 export function count(value) {
   return value === null ? NONE : value.toLocaleString(texts.language);
@@ -96,13 +119,21 @@ function escaped(text) {
 }
 
 /**
+ * An element for the label of a holder, a waiter or a run.
+ * @param {string} text
+ */
+export function label(text) {
+  return text === "" ? html("span", { class: "note" }, texts.noLabel) : name(text);
+}
+
+/**
  * Who holds a lock, if anybody does.
  * @param {Holding} holding
  * @param {string} [lockKind] tells readers from permit holders
  */
 export function holder(holding, lockKind) {
   if (holding.holder !== null) {
-    return name(holding.holder);
+    return label(holding.holder);
   }
   if (holding.share_count) {
     return texts.holders(holding.share_count, lockKind);

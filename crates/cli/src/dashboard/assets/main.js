@@ -1,6 +1,6 @@
 // Asks for a sample twice a second, and draws the page from it and from the route.
 
-import { PAGE_SIZE, fetchSample } from "./api.js";
+import { PAGE_SIZE, failureOf, fetchSample } from "./api.js";
 import { copy } from "./commands.js";
 import { detail } from "./detail.js";
 import { html, update } from "./dom.js";
@@ -38,7 +38,7 @@ async function refresh() {
   const route = current();
   const answer = await fetchSample(route).then(
     (sample) => ({ sample, failure: null }),
-    (error) => ({ sample: null, failure: String(error.message) }),
+    (error) => ({ sample: null, failure: failureOf(error) }),
   );
   if (request !== requests) {
     return;
@@ -106,8 +106,8 @@ function serversView() {
 }
 
 /**
- * Moves the focus to a lock's detail pane when it opens, and back to the lock's row when it closes.
- * Scrolls to the table when the page number changes.
+ * Moves the focus to the top of a lock's detail pane when it opens, and back to the lock's row when
+ * it closes. Scrolls to the table when the page number changes.
  * @param {Route} before
  * @param {Route} route
  */
@@ -115,10 +115,18 @@ function moveFocus(before, route) {
   if (route.page !== before.page) {
     document.querySelector("#locks table")?.scrollIntoView();
   }
-  if (route.lock !== before.lock) {
-    const target = route.lock ? "#detail" : `#lock-${before.lock} a`;
-    /** @type {HTMLElement | null} */ (document.querySelector(target))?.focus();
+  if (route.lock === before.lock) {
+    return;
   }
+  if (!route.lock) {
+    /** @type {HTMLElement | null} */ (document.querySelector(`#lock-${before.lock} a`))?.focus();
+    return;
+  }
+  // Scroll by hand, since the focus alone may show any part of a pane that is taller than the screen.
+  const pane = document.getElementById("detail");
+  pane?.focus({ preventScroll: true });
+  pane?.scrollTo(0, 0);
+  pane?.scrollIntoView();
 }
 
 /** @param {MouseEvent} event */

@@ -27,7 +27,7 @@ export const STATES = /** @type {const} */ ({
     "cooling_down",
     "free",
   ],
-  jobs: ["failed_jobs", "missed_jobs"],
+  jobs: ["failed_jobs", "missed_jobs", "vanished_jobs"],
 });
 
 /** The columns of each table. */

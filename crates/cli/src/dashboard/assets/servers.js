@@ -4,20 +4,29 @@ import { facts, html } from "./dom.js";
 import { NONE, badge, count, duration, errorMessage, mebibytes, name, withCode } from "./format.js";
 import { texts } from "./preferences.js";
 
-/** @import { Finding, Report, Server, Servers } from "./api.js" */
+/** @import { Cause, Finding, Report, Server, Servers } from "./api.js" */
 
 /** @param {Servers} answer */
-export function servers({ doctor: report, doctor_age_ms: ageMs, doctor_error: error }) {
+export function servers(answer) {
+  const {
+    doctor: report,
+    doctor_age_ms: ageMs,
+    doctor_causes: causes,
+    doctor_error: error,
+  } = answer;
   if (report === null) {
-    const words = error === null ? [texts.examining] : [texts.notExamined, errorMessage(error)];
+    const words =
+      error === null
+        ? [texts.examining]
+        : [texts.notExamined, errorMessage(texts.reason(error, []))];
     return html("p", { class: "empty" }, ...words);
   }
-  const findings = [...report.findings, ...report.unknowns];
+  const findings = [...report.findings, ...report.unknowns].map((found) => finding(found, causes));
   return html(
     "div",
     { id: "servers" },
     summary(report, ageMs),
-    findings.length > 0 && html("ul", { id: "findings", class: "card" }, ...findings.map(finding)),
+    findings.length > 0 && html("ul", { id: "findings", class: "card" }, ...findings),
     report.servers.length > 0 && table(report.servers),
   );
 }
@@ -42,9 +51,12 @@ function summary(report, ageMs) {
   );
 }
 
-/** @param {Finding} found */
-function finding(found) {
-  const { meaning, remedy } = texts.finding(found);
+/**
+ * @param {Finding} found
+ * @param {Cause[]} causes
+ */
+function finding(found, causes) {
+  const { meaning, remedy } = texts.finding(found, causes);
   return html(
     "li",
     {},

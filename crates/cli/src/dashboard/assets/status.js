@@ -3,16 +3,16 @@
 import { html } from "./dom.js";
 import { badge, count, duration, errorMessage, name } from "./format.js";
 import { isDark, texts } from "./preferences.js";
-import { link, tableOf } from "./route.js";
+import { STATES, link, tableOf } from "./route.js";
 
-/** @import { Counts, Sample } from "./api.js" */
+/** @import { Counts, Failure, Sample } from "./api.js" */
 /** @import { Child } from "./dom.js" */
 /** @import { Route } from "./route.js" */
 
 /**
  * @typedef {object} Knowledge What the page knows. All is `null` before the first answer.
  * @property {Sample | null} sample
- * @property {string | null} failure why the dashboard did not answer
+ * @property {Failure | null} failure why the dashboard did not answer
  * @property {string | null} deployment its name, which stays when the dashboard is gone
  */
 
@@ -52,7 +52,7 @@ export function header(route, knowledge) {
       "nav",
       {},
       tab("locks", mark("overloaded", counts)),
-      tab("jobs", mark("failed_jobs", counts), mark("missed_jobs", counts)),
+      tab("jobs", ...STATES.jobs.map((trouble) => mark(trouble, counts))),
       tab("servers", gravest ? badge(gravest.severity, String(findings.length)) : null),
     ),
     html("p", { id: "status", role: "status" }, badge(status, texts.statuses[status])),
@@ -76,7 +76,7 @@ function entrance(route, view) {
 }
 
 /**
- * @param {"overloaded" | "failed_jobs" | "missed_jobs"} trouble
+ * @param {"overloaded" | (typeof STATES.jobs)[number]} trouble
  * @param {Counts | null | undefined} counts
  */
 function mark(trouble, counts) {
@@ -101,7 +101,7 @@ export function outage(route, knowledge) {
   if (status === "starting") {
     return html("p", { class: "empty" }, texts.statuses.starting);
   }
-  const reason = knowledge.failure ?? knowledge.sample?.locks.error;
+  const reason = reasonOf(knowledge);
   const downMs = knowledge.sample?.locks.down_ms ?? null;
   const { title, meaning } = texts.outages[status];
   const leadsToFindings = status !== "gone" && route.view !== "servers";
@@ -127,4 +127,12 @@ export function outage(route, knowledge) {
       texts.retrying,
     ),
   );
+}
+
+/** @param {Knowledge} knowledge */
+function reasonOf({ sample, failure }) {
+  if (failure !== null) {
+    return typeof failure === "number" ? texts.httpStatus(failure) : texts.failures[failure];
+  }
+  return sample?.locks.error ? texts.reason(sample.locks.error, sample.locks.causes) : null;
 }

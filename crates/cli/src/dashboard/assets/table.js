@@ -35,7 +35,15 @@ const LARGEST_FIRST = ["held", "waiting", "longest_wait"];
  * The states whose filter button is hidden unless a lock is in that state, or the filter is
  * selected.
  */
-const RARE = ["unknown", "blocked", "overloaded", "changing_hands", "no_expiry", "cooling_down"];
+const RARE = [
+  "unknown",
+  "blocked",
+  "overloaded",
+  "changing_hands",
+  "no_expiry",
+  "cooling_down",
+  "vanished_jobs",
+];
 
 /**
  * The filter by text and by state.
@@ -86,12 +94,14 @@ export function filters(route, counts) {
 export function table(route, answer) {
   const view = tableOf(route.view);
   const head = html("tr", {}, ...COLUMNS[view].map((column) => heading(route, column)));
+  const vanished = view === "jobs" ? answer.counts?.vanished_jobs : 0;
   const rows = answer.locks.map((lock, index) => row(route, lock, index === 0));
   return html(
     "section",
     { id: "locks", class: "card", "data-view": view },
     answer.scanning && html("p", { class: "notice" }, texts.scanning),
     answer.truncated && html("p", { class: "notice" }, texts.truncated),
+    vanished ? html("p", { id: "vanished", class: "notice" }, texts.vanishedJobs(vanished)) : null,
     html(
       "table",
       { "aria-label": texts.views[view] },

@@ -1,7 +1,7 @@
 // Who held a lock and who waited for it, as a chart and as a list.
 
 import { html, svg } from "./dom.js";
-import { NONE, badge, count, duration, holder, interval, name } from "./format.js";
+import { NONE, badge, count, duration, holder, interval, label } from "./format.js";
 import { texts } from "./preferences.js";
 
 /** @import { Detail, Span } from "./api.js" */
@@ -73,8 +73,8 @@ function chart(spans, wholeMs, colour) {
       height,
       "data-colour": fill,
     });
-  /** @type {(label: string, bars: Element[]) => Element[]} */
-  const lane = (label, bars) => [html("span", {}, label), svg("svg", { height: LANE }, ...bars)];
+  /** @type {(title: string, bars: Element[]) => Element[]} */
+  const lane = (title, bars) => [html("span", {}, title), svg("svg", { height: LANE }, ...bars)];
   const longestQueue = Math.max(1, ...spans.map((span) => span.waiting ?? 0));
   const holds = spans.map((span) => bar(span, LANE, colour(span)));
   // Draw a line at each new grant, since two holds of one holder have the same colour.
@@ -100,11 +100,9 @@ function chart(spans, wholeMs, colour) {
  * @param {string} colour
  */
 function change(span, time, colour) {
-  const nobody =
-    span.state === "unknown"
-      ? texts.notSampled
-      : texts.states[span.state === "changing_hands" ? span.state : "free"];
-  const waiters = span.waiters.map((waiter) => name(waiter.holder ?? NONE));
+  const state = span.state === "held" ? "in_use" : span.state;
+  const nobody = state === "unknown" ? texts.notSampled : texts.states[state];
+  const waiters = span.waiters.map((waiter) => label(waiter.holder ?? NONE));
   const waiting = span.waiting ?? 0;
   return html(
     "li",
@@ -115,6 +113,7 @@ function change(span, time, colour) {
       "span",
       { class: "parts" },
       holder(span) ?? nobody,
+      span.cooling_down && badge("cooling_down", texts.states.cooling_down),
       span.overloaded && badge("overloaded", texts.states.overloaded),
     ),
     // A span has length 0 if a single sample saw it and a gap follows. That says nothing about the

@@ -1,5 +1,6 @@
 // The texts in Chinese.
 
+import { reason, withChineseReason } from "./zh-causes.js";
 import { crash, finding, guarantee } from "./zh-doctor.js";
 
 /** @type {typeof import("./en.js").en} */
@@ -35,6 +36,9 @@ export const zh = {
       meaning: "这不代表锁或服务器出了问题。请检查 tenure dashboard 是否仍在运行、网络是否通畅。",
     },
   },
+  failures: { timeout: "请求超时。", network: "连接失败。" },
+  httpStatus: (status) => `收到 HTTP 状态码 ${status}。`,
+  reason,
   downFor: (time) => `已持续 ${time}。`,
   retrying: "页面会自动重试。",
   seeFindings: "查看检查结果",
@@ -76,6 +80,7 @@ export const zh = {
     unknown: "未知",
     failed_jobs: "失败",
     missed_jobs: "错过运行",
+    vanished_jobs: "记录消失",
   },
   stateMeanings: {
     overloaded: "大量调用者超时。它们大多在各自的客户端内等待，队列中只显示其中几个。",
@@ -85,12 +90,13 @@ export const zh = {
     renewing: "持有者仍在运行，并且在按时续期。",
     expiring: "没有观察到续期：持有者已经退出，或者本来就不续期。TTL 耗尽后，锁会自动释放。",
     no_expiry: "这个 key 没有 TTL，可能是计数器之类的业务数据。请先查明是谁写入的。",
-    undecided: "锁已被持有。仪表盘还没有观察到续期，续期也尚未逾期。",
+    undecided: "锁已被持有。现有的采样还不足以判断持有者是否仍在续期。",
     cooling_down: "持有者已经结束工作，锁会保留到最短持有时间结束。",
     free: "没有人持有这把锁。",
     blocked: "没有人持有这把锁，但它无法被获取。",
     unknown: "这把锁可能被持有，也可能空闲。",
   },
+  noLabel: "（无标签）",
   foreignHolder: "其他库的客户端",
   holders: (count, kind) => {
     const word = { readers: "读者", semaphore: "许可持有者" }[kind ?? ""] ?? "持有者";
@@ -98,6 +104,8 @@ export const zh = {
   },
   scanning: "首次扫描尚未完成，列表可能不完整。",
   truncated: "锁的数量超出了仪表盘的跟踪上限。请在启动时指定匹配模式。",
+  vanishedJobs: (count) =>
+    `有 ${count} 个任务的记录已消失：服务器丢失了数据，或者任务太久没有运行，记录已经过期。`,
   none: {
     locks: "当前没有锁。如需查看其他库的锁，请在启动仪表盘时指定匹配模式。",
     jobs: "当前没有任务。任务在第一次运行 tenure once 之后才会出现。",
@@ -136,7 +144,11 @@ export const zh = {
   missed: "已错过",
   overdue: "已逾期",
   noneMissed: "无",
+  vanishedJob: "这个任务的记录已不存在。如果它已不再使用，请运行 tenure retire。",
+  scheduleUnknown: "无法读取计划。",
   expression: "表达式",
+  period: "周期",
+  every: (time) => `约每 ${time}一次`,
   began: "开始于",
   took: "耗时",
   exitCode: "退出码",
@@ -158,7 +170,7 @@ export const zh = {
   selected: "请按 Ctrl+C",
 
   examining: "正在检查服务器…",
-  notExamined: "无法检查服务器：",
+  notExamined: "无法检查服务器。",
   examined: (age, ttl) => `以上是 tenure doctor 在 ${age}前的检查结果，按 TTL 为 ${ttl}评估。`,
   verdicts: {
     sound: "没有发现影响锁安全的问题",
@@ -194,5 +206,5 @@ export const zh = {
   no: "否",
   guarantee,
   crash,
-  finding,
+  finding: (english, causes) => finding(withChineseReason(english, causes)),
 };

@@ -39,6 +39,29 @@ fn the_timeline_has_holders_and_waiters_in_order() {
 }
 
 #[test]
+fn a_step_of_the_servers_clock_is_no_renewal() {
+    let server = Server::builder(ServerKind::Redis70).shim().start();
+    acquire(&server, "k", "me", "1h");
+    let dashboard = Dashboard::start(&server);
+    dashboard.until_complete();
+    server.clock().step_ms(10 * 60_000);
+    let lock = dashboard.until(&details("k"), "the step shows", |lock| {
+        lock["lock"]["ttl_ms"].as_u64().is_some_and(|left| left <= 50 * 60_000)
+    });
+    assert_eq!(lock["lock"]["state"], "undecided");
+}
+
+#[test]
+fn the_trial_locks_of_doctor_are_not_in_the_table() {
+    let server = Server::start(ServerKind::Redis70);
+    for key in ["tenure:{doctor}", "tenure:{doctor-1}", "tenure:other"] {
+        acquire(&server, key, "me", "1h");
+    }
+    let table = Dashboard::start(&server).until_complete();
+    assert_eq!(column(&table["locks"], "key"), json!(["tenure:other"]));
+}
+
+#[test]
 fn the_table_is_filtered_sorted_and_paged() {
     let server = Server::start(ServerKind::Redis70);
     acquire(&server, "app:Order\n1", "carol", "2h");

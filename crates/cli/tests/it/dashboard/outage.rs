@@ -83,6 +83,24 @@ fn a_quorum_is_shown_as_long_as_a_majority_answers() {
 }
 
 #[test]
+fn a_vanished_job_is_unknown_while_its_shard_is_dead() {
+    let cluster = Cluster::builder(ServerKind::Redis70).replicas(0).start();
+    // The two keys belong to two shards.
+    for key in ["a", "b"] {
+        Tenure::to("once").url(&cluster.url()).args(["--every", "1d", key, "true"]).run().code(0);
+    }
+    let dashboard = Dashboard::with(&cluster.url(), &[]);
+    dashboard.until_complete();
+    let shard = cluster.primary_of("a");
+    shard.cmd(&["FLUSHALL"]);
+    dashboard.until(&details("a"), "it has vanished", |job| job["lock"]["vanished"] == true);
+    shard.kill();
+    let job =
+        dashboard.until(&details("a"), "it is unknown", |it| it["lock"]["state"] == "unknown");
+    assert!(job["lock"]["vanished"] == false && job["lock"]["job"]["state"] == "unknown", "{job}");
+}
+
+#[test]
 fn a_dead_shard_leaves_the_locks_and_findings_of_the_others() {
     let cluster = Cluster::builder(ServerKind::Redis70).replicas(0);
     let cluster = cluster.args(["--cluster-require-full-coverage", "no"]).start();

@@ -249,6 +249,27 @@ fn the_five_views_agree_on_one_server() {
 }
 
 #[test]
+fn the_five_views_agree_on_a_lock_whose_keys_are_overwritten() {
+    let server = Server::start(ServerKind::Redis70);
+    let fence = format!("{{{LOCK}}}:tenure.fence");
+    at(&server.url(), &format!("run {LOCK} true")).run().code(0);
+    server.cmd(&["HSET", LOCK, "a", "1"]);
+    let views = Views::of(server.url());
+    // Only the dashboard has a state of its own for data at the lock's key.
+    views.dashboard.until("api/locks", "it is blocked", |table| table["counts"]["blocked"] == 1);
+    at(&views.servers, "status").args([LOCK]).run().code(0);
+    assert_has(&at(&views.servers, "list --json").run().stdout, &["\"held\":true"]);
+    // Some libraries keep their lock in a hash with a TTL.
+    server.cmd(&["EXPIRE", LOCK, "3600"]);
+    views.agree("held", "free");
+    server.cmd(&["DEL", LOCK]);
+    server.cmd(&["SET", &fence, "junk"]);
+    views.agree("blocked", "free");
+    server.cmd(&["DEL", &fence]);
+    views.agree("free", "free");
+}
+
+#[test]
 fn the_five_views_agree_on_a_quorum_with_closed_servers() {
     let clock = clock_in_june();
     let servers =
