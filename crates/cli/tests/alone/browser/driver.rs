@@ -100,10 +100,24 @@ impl Browser {
         self.until(selector, |texts| texts.iter().any(|text| text.contains(words)));
     }
 
+    /// Waits for matching elements, and returns the first texts that they are seen to have.
+    #[track_caller]
+    pub(super) fn first_texts(&self, selector: &str) -> Vec<String> {
+        self.until(selector, |texts| !texts.is_empty())
+    }
+
+    /// Whether the first matching element is visible, and wholly on the screen.
+    pub(super) fn is_on_screen(&self, selector: &str) -> bool {
+        let place = format!("document.querySelector({}).getBoundingClientRect()", json!(selector));
+        let is_inside = "(it) => it.width > 0 && it.left >= 0 && it.right <= innerWidth
+            && it.top >= 0 && it.bottom <= innerHeight";
+        self.evaluate(&format!("({is_inside})({place})")) == true
+    }
+
     /// Waits for an element, and clicks on it.
     #[track_caller]
     pub(super) fn click(&self, selector: &str) {
-        self.until(selector, |texts| !texts.is_empty());
+        self.first_texts(selector);
         let found = self.post("/element", &json!({ "using": "css selector", "value": selector }));
         let id = found["element-6066-11e4-a52e-4f735466cecf"].as_str().unwrap();
         self.post(&format!("/element/{id}/click"), &json!({}));
@@ -132,14 +146,19 @@ impl Browser {
         self.post("/actions", &json!({ "actions": [keyboard] }));
     }
 
-    /// Unlike `eventually`, it fails with what the page shows instead.
+    /// Waits until the texts of the matching elements are right, and returns them. Unlike
+    /// `eventually`, it fails with what the page shows instead.
     #[track_caller]
-    fn until(&self, selector: &str, is_right: impl Fn(&[String]) -> bool) {
+    pub(super) fn until(
+        &self,
+        selector: &str,
+        is_right: impl Fn(&[String]) -> bool,
+    ) -> Vec<String> {
         let started = Instant::now();
         loop {
             let texts = self.texts(selector);
             if is_right(&texts) {
-                return;
+                return texts;
             }
             assert!(started.elapsed() < PATIENCE, "{selector}: {texts:?}\n{}", self.errors());
             // Leaves the processor to the browser.

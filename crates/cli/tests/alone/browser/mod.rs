@@ -1,9 +1,17 @@
 //! The dashboard's page in Chromium. A browser is slow to start, so each test takes it through
 //! several steps.
 
+mod chinese;
 mod driver;
+mod jobs;
+mod locks;
+mod servers;
 
-use std::{env, path::Path, process::Command};
+use std::{
+    env,
+    path::Path,
+    process::{Command, Output},
+};
 
 use serde_json::{Value, json};
 use tenure_testkit::cli::dashboard::{Dashboard, acquire, release};
@@ -14,6 +22,8 @@ use crate::{TENURE, alone};
 
 const KEYS: &str = "#locks td[data-column=key]";
 const HOLDERS: &str = "#locks td[data-column=holder]";
+const STATES: &str = "#locks td[data-column=state]";
+const OUTCOMES: &str = "#locks td[data-column=job]";
 
 #[test]
 #[ignore = "needs Chromium and ChromeDriver"]
@@ -242,7 +252,6 @@ fn markup_stays_text_and_copied_commands_name_exactly_their_key() {
 fn a_phone_shows_the_deployment_its_jobs_and_what_a_dead_shard_leaves() {
     // The hash tags put the three jobs on three shards.
     const FAILED: &str = "{a}:backup:postgres:eu-west:nightly:full-with-verification";
-    const OUTCOMES: &str = "#locks td[data-column=job]";
     let _alone = alone();
     let cluster = Cluster::builder(ServerKind::Redis70).replicas(0);
     let cluster = cluster.args(["--cluster-require-full-coverage", "no"]).start();
@@ -321,11 +330,17 @@ fn a_job_that_stops_running_is_marked_and_found_by_its_filter() {
 
 /// Gives a shell the command `tenure status` of the page, with `--json`.
 fn json_of(command: &str, server: &Server) -> Value {
+    let output = pasted(&command.replacen("status", "status --json", 1), server);
+    serde_json::from_slice(&output.stdout).unwrap()
+}
+
+/// Runs a command of the page in a shell that has a prefix of its own, and expects a success.
+fn pasted(command: &str, server: &Server) -> Output {
     let programs = Path::new(TENURE).parent().unwrap();
     let mut shell = Command::new("bash");
-    shell.arg("-c").arg(command.replacen("status", "status --json", 1));
+    shell.arg("-c").arg(command).env("TENURE_PREFIX", "shell:");
     shell.env("PATH", format!("{}:{}", programs.display(), env::var("PATH").unwrap()));
     let output = shell.env("TENURE_SERVERS", server.url()).output().unwrap();
     assert!(output.status.success(), "{command}: {output:?}");
-    serde_json::from_slice(&output.stdout).unwrap()
+    output
 }
