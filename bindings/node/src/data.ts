@@ -47,8 +47,8 @@ export interface GuardData {
   readBuffer(...command: RedisCommand): Promise<RedisReply<NodeBuffer>>;
 
   /**
-   * Runs up to 10 000 writes in one step, at most once, and only under this lease. With
-   * `?replicas=N`, it also waits until the replicas have them.
+   * Runs up to 10 000 writes in one step, at most once, and only under this lease. It also waits
+   * until the primary's replicas have them.
    * @throws {TenureError} `lost` with `refused`, and nothing was written; `invalid` as for `read`,
    * or if a command has failed after those before it; `unavailable` if the server cannot write, or
    * the outcome is unknown. After an unknown outcome, all further calls fail in the same way:

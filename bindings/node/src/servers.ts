@@ -45,9 +45,9 @@ export interface ServerOptions {
   /** The password on the sentinels. */
   sentinelPassword?: string | undefined;
   /**
-   * How many replicas must have each grant and commit, like `?replicas=N` in the address. Set it to
-   * the number of all the primary's replicas. Otherwise a failover can promote a replica that lacks
-   * a grant or commit.
+   * How many replicas must have each grant and commit, like `?replicas=N` in the address. By
+   * default, the client waits for all that it has seen, and gives up one that keeps failing. With
+   * fewer than all, a failover can promote a replica that lacks a grant or commit.
    */
   replicas?: number | undefined;
   /**

@@ -79,7 +79,7 @@ class Data:
     def commit(self, commands: Iterable[Sequence[object]], /) -> None:
         """Runs writes, such as ``[("SET", key, 9)]``, in one step and at most once.
 
-        With ``?replicas=N``, it returns once the replicas have them. If the outcome is unknown,
+        It returns once the primary's replicas have them. If the outcome is unknown,
         also after an interruption such as Ctrl-C, all further calls raise `Unavailable`:
         release the lock, acquire it again, and read what is stored.
 
@@ -143,7 +143,7 @@ class _Block(_base.Hold, _native.Block):
 
         Prefer `data`, which needs no second client.
         The writes run in one step, at most once, and only under this lease. If the block raises
-        an error, nothing is sent. With ``?replicas=N``, the block ends once the replicas have them.
+        an error, nothing is sent. The block ends once the primary's replicas have them.
 
         Raises:
             Refused: The lease has ended, and nothing was written.

@@ -59,7 +59,8 @@ class ClientBase(Shared):
             sentinel_username: The user on the sentinels, if they have a login of their own.
             sentinel_password: The password on the sentinels.
             replicas: As ``?replicas=N`` in the address: so many must have each grant and commit.
-                Count all replicas of a primary, or a failover can promote one that lacks them.
+                By default, all must that the client has seen and not given up. With fewer than
+                all, a failover can promote one that lacks them.
             eviction: As ``?eviction=accept``: go on at a server that is evicting keys, where a lock
                 may get a second holder and a job may run twice.
             **options: The defaults of its locks; see `tenure.Options`.

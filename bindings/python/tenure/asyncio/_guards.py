@@ -87,7 +87,7 @@ class Data:
     async def commit(self, commands: Iterable[Sequence[object]], /) -> None:
         """Runs writes, such as ``[("SET", key, 9)]``, in one step and at most once.
 
-        With ``?replicas=N``, it returns once the replicas have them. If the outcome is unknown,
+        It returns once the primary's replicas have them. If the outcome is unknown,
         also after a cancellation, all further calls raise `tenure.Unavailable`:
         release the lock, acquire it again, and read what is stored.
 

@@ -93,9 +93,9 @@ impl Client {
     /// The forms of other clients work too, such as `unix:///path`, `host:port` and `?ssl=true`:
     /// see `docs/addresses.md` in the repository.
     ///
-    /// A failover that loses writes can give a lock a second holder. With `?replicas=N`, a grant or
-    /// a renewal succeeds only once N replicas have acknowledged it. If N is the number of all
-    /// replicas, a failover cannot lose it.
+    /// A grant, a renewal or a commit succeeds only once the primary's replicas have it, so that a
+    /// failover keeps it. A replica that keeps failing is given up. With `?replicas=N`, the client
+    /// always waits for N replicas instead: see `docs/production.md` in the repository.
     ///
     /// Over TLS the server's certificate must have the host's name, or that of `?server_name=NAME`,
     /// and come from an authority that the host trusts, or that is in the PEM file `?ca=/path`.

@@ -106,9 +106,8 @@ impl Data {
     /// Runs the commands in one step and at most once, if the server still has this grant. Each
     /// command writes one key, and gets no reply. The commits of one grant run one at a time.
     ///
-    /// With `?replicas=N`, the commit succeeds only once the replicas have it. Without that
-    /// setting, a failover can lose a commit. It can even lose the first of two, so commit only
-    /// once in each hold.
+    /// The commit succeeds only once the primary's replicas have it. With `?replicas=0`, a failover
+    /// can lose a commit, and even the first of two, so commit only once in each hold.
     ///
     /// # Errors
     ///

@@ -98,7 +98,7 @@ impl Lock {
 
     /// Like [`Lock::nodes`], but also acquires the lock for a moment at each server separately. So
     /// the report shows if a server is full, or refuses this user a command. As with any grant,
-    /// replicas must acknowledge the trial under `?replicas=N`. In a quorum, the trial starts the
+    /// the primary's replicas must acknowledge the trial. In a quorum, the trial starts the
     /// time for which a restarted server is closed. In a cluster it reaches only one shard: see
     /// [`Lock::try_primaries`].
     ///
