@@ -170,7 +170,7 @@ local ticket = lead and string.format('%.0f', math.max(0, now - lead)) or now
 local has_place = redis.call('ZADD', KEYS[QUEUE], 'NX', ticket, entry) == 0
 if has_place then return end
 ms_left = ms_left or redis.call('PTTL', KEYS[LOCK])
-redis.call('PEXPIRE', KEYS[QUEUE], math.max(ms_left, 0) + QUEUE_EXTRA_MS)
+redis.call('PEXPIRE', KEYS[QUEUE], string.format('%.0f', math.max(ms_left, 0) + QUEUE_EXTRA_MS))
 local position = redis.call('ZRANK', KEYS[QUEUE], entry)
 return {request, 'queued', 'held', holder, ms_left, ticket, position, fence or ''}
 end
@@ -300,7 +300,7 @@ end
 local function raise_lock(lock, ttl)
 local has = redis.call('PTTL', KEYS[lock])
 if has < 9007199254740992 then
-redis.call('PEXPIRE', KEYS[lock], math.max(has, tonumber(ttl)))
+redis.call('PEXPIRE', KEYS[lock], digits(math.max(has, tonumber(ttl))))
 end
 end
 local function raise_fence(fence, fence_ttl)
@@ -603,7 +603,7 @@ local function refuse(caller, ticket, value, left)
 if not ticket then return {caller.request, 'held', value, left} end
 local is_foreign = string.sub(value, 33, 33) ~= '@'
 if is_foreign and caller.others ~= 'no' then plan_turn_of_others(caller.ticket) end
-redis.call('PEXPIRE', KEYS[QUEUE], math.max(left, 0) + QUEUE_EXTRA_MS)
+redis.call('PEXPIRE', KEYS[QUEUE], digits(math.max(left, 0) + QUEUE_EXTRA_MS))
 local position = redis.call('ZRANK', KEYS[QUEUE], caller.entry)
 if is_foreign or value == OTHERS then
 local turn = redis.call('ZRANK', KEYS[QUEUE], OTHERS)

@@ -156,7 +156,7 @@ end
 local function raise_lock(lock, ttl)
 local has = redis.call('PTTL', KEYS[lock])
 if has < 9007199254740992 then
-redis.call('PEXPIRE', KEYS[lock], math.max(has, tonumber(ttl)))
+redis.call('PEXPIRE', KEYS[lock], digits(math.max(has, tonumber(ttl))))
 end
 end
 local function raise_fence(fence, fence_ttl)

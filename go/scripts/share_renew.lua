@@ -20,19 +20,6 @@ end
 local function not_primary(key)
 return refusal_of(redis.pcall('ZREMRANGEBYRANK', KEYS[key], '1', '0'))
 end
-local function raise_lock(lock, ttl)
-local has = redis.call('PTTL', KEYS[lock])
-if has < 9007199254740992 then
-redis.call('PEXPIRE', KEYS[lock], math.max(has, tonumber(ttl)))
-end
-end
-local function raise_fence(fence, fence_ttl)
-local left = redis.pcall('PTTL', KEYS[fence])
-if type(left) == 'number' and left < tonumber(fence_ttl) then
-redis.pcall('PEXPIRE', KEYS[fence], fence_ttl)
-end
-end
-local LOCK, FENCE, QUEUE = 1, 2, 3
 local function clock_digits()
 local time = redis.call('TIME')
 local micros = time[2] .. ''
@@ -61,6 +48,19 @@ end
 local function digits(number)
 return string.format('%.0f', number)
 end
+local function raise_lock(lock, ttl)
+local has = redis.call('PTTL', KEYS[lock])
+if has < 9007199254740992 then
+redis.call('PEXPIRE', KEYS[lock], digits(math.max(has, tonumber(ttl))))
+end
+end
+local function raise_fence(fence, fence_ttl)
+local left = redis.pcall('PTTL', KEYS[fence])
+if type(left) == 'number' and left < tonumber(fence_ttl) then
+redis.pcall('PEXPIRE', KEYS[fence], fence_ttl)
+end
+end
+local LOCK, FENCE, QUEUE = 1, 2, 3
 local SHARES = 4
 local SHARED = '00000000000000000000000000000000@shared'
 local LIMITS, ENDS = 1e10, 2e10

@@ -62,8 +62,9 @@ local _, fault = next_number()
 local waiting = redis.pcall('ZCOUNT', KEYS[QUEUE], '-inf', LAST_TICKET)
 local waiters = {}
 if type(waiting) == 'number' then
+  local limit = digits(most + 1)
   local found =
-    redis.call('ZRANGEBYSCORE', KEYS[QUEUE], '-inf', LAST_TICKET, 'WITHSCORES', 'LIMIT', 0, most + 1)
+    redis.call('ZRANGEBYSCORE', KEYS[QUEUE], '-inf', LAST_TICKET, 'WITHSCORES', 'LIMIT', 0, limit)
   local has_draws = #found > 0 and redis.call('ZSCORE', KEYS[QUEUE], DRAWS)
   for i = 1, #found, 2 do
     if found[i] ~= OTHERS and #waiters < 2 * most then

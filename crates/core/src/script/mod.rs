@@ -11,6 +11,10 @@
 //! A script passes the `err` of a failed command through `tostring` before it uses the text. In
 //! fakeredis, with which users test their programs, that field is not a Lua string.
 //!
+//! A script formats each computed number, as with `digits`, before it gives it to a command. Redis
+//! 7.2.0 to 7.2.4 turn the Lua number 100 000 000 into `1e+8`, which no command takes for an integer.
+//! Only constants, and ranks or counts of entries, are passed as they are.
+//!
 //! During the property test, a preloaded library freezes and moves the server's clock. The test
 //! compares replies, values, TTLs and fencing tokens. It also runs against more than four hundred
 //! scripts that are broken on purpose, and must reject each one.

@@ -8,6 +8,7 @@
 --         must not expire between the check and the PEXPIRE. A server that is out of memory accepts
 --         PEXPIRE, but not SET.
 require 'lib/values'
+require 'lib/time'
 require 'lib/queue'
 require 'lib/primary'
 
@@ -27,7 +28,7 @@ local function poll(lock, queue, token, entry)
   if at.others and at.others < position then position = position - 1 end
   if not at.left then
     local left = redis.call('PTTL', KEYS[lock])
-    redis.call('PEXPIRE', KEYS[queue], math.max(left, 0) + QUEUE_EXTRA_MS)
+    redis.call('PEXPIRE', KEYS[queue], digits(math.max(left, 0) + QUEUE_EXTRA_MS))
     at.left = left
   end
   return {'held', at.value, at.left, position}

@@ -40,7 +40,7 @@ local function join_as_newcomer(request, token, entry, ms_left, lead)
   if has_place then return end
 
   ms_left = ms_left or redis.call('PTTL', KEYS[LOCK])
-  redis.call('PEXPIRE', KEYS[QUEUE], math.max(ms_left, 0) + QUEUE_EXTRA_MS)
+  redis.call('PEXPIRE', KEYS[QUEUE], string.format('%.0f', math.max(ms_left, 0) + QUEUE_EXTRA_MS))
   local position = redis.call('ZRANK', KEYS[QUEUE], entry)
   return {request, 'queued', 'held', holder, ms_left, ticket, position, fence or ''}
 end
