@@ -7,6 +7,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -94,13 +95,34 @@ func hasCode(err error, codes ...string) bool {
 	if errors.As(err, &coded) {
 		return slices.Contains(codes, coded.SQLState())
 	}
-	// Split the text into words, but keep colons, dots and hyphens inside them, so that a part of an address, such as a
-	// port, is not taken for a code.
-	words := strings.FieldsFunc(err.Error(), func(letter rune) bool {
+	return slices.ContainsFunc(codesIn(err.Error()), func(code string) bool { return slices.Contains(codes, code) })
+}
+
+// codesIn returns the driver's codes in an error text, such as both of "Error 1146 (42S02)". They are the first ones
+// that begin the text or follow a label. Any other number belongs to the server's sentence, like that of a transaction.
+func codesIn(text string) (codes []string) {
+	// Keep colons, dots and hyphens inside the words, so that a part of an address, such as a port, is no code.
+	words := strings.FieldsFunc(text, func(letter rune) bool {
 		return !unicode.IsLetter(letter) && !unicode.IsDigit(letter) && !strings.ContainsRune(":.-", letter)
 	})
-	return slices.ContainsFunc(words, func(word string) bool { return slices.Contains(codes, strings.TrimRight(word, ":.")) })
+	mayBegin := true
+	for _, word := range words {
+		bare := strings.TrimRight(word, ":.")
+		isCode := codeForm.MatchString(bare)
+		if len(codes) > 0 && !isCode {
+			break
+		}
+		// A code that begins with a letter is only a label, since ORMs put one of their own before the driver's.
+		if isCode && (len(codes) > 0 || mayBegin && unicode.IsDigit(rune(bare[0]))) {
+			codes = append(codes, bare)
+		}
+		mayBegin = isCode || strings.HasSuffix(word, ":") || strings.EqualFold(word, "error") || word == "SQLSTATE"
+	}
+	return codes
 }
+
+// codeForm matches MySQL's number for an error, and an SQLSTATE.
+var codeForm = regexp.MustCompile(`^[0-9A-Z]{3,4}[0-9]$`)
 
 const queryLine = "tenure.Query(func(s string) (tenure.Rows, error) { return tx.QueryContext(ctx, s) })"
 

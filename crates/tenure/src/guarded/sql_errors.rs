@@ -77,10 +77,41 @@ impl SqlError {
         phrases.iter().any(|phrase| self.0.contains(phrase))
     }
 
-    /// Whether the message has one of these error codes as a separate word. A number after a colon
-    /// or a dot is ignored, since it may be part of an address.
-    fn has_code(&self, codes: &[&str]) -> bool {
-        let is_separator = |letter: char| !letter.is_alphanumeric() && !":.-".contains(letter);
-        self.0.split(is_separator).any(|word| codes.contains(&word.trim_end_matches([':', '.'])))
+    fn has_code(&self, wanted: &[&str]) -> bool {
+        codes_in(&self.0).iter().any(|code| wanted.contains(code))
     }
+}
+
+/// Returns the driver's codes in a message, such as both of `Error 1146 (42S02)`. They are the first
+/// ones that begin the message or follow a label. Any other number belongs to the server's sentence,
+/// like that of a transaction.
+fn codes_in(message: &str) -> Vec<&str> {
+    // Keep colons, dots and hyphens inside the words, so that a part of an address, such as a port,
+    // is no code.
+    let is_separator = |letter: char| !letter.is_alphanumeric() && !":.-".contains(letter);
+    let mut codes = Vec::new();
+    let mut may_begin = true;
+    for word in message.split(is_separator).filter(|word| !word.is_empty()) {
+        let bare = word.trim_end_matches([':', '.']);
+        let is_code = has_form_of_code(bare);
+        if !codes.is_empty() && !is_code {
+            break;
+        }
+        // A code that begins with a letter is only a label, since ORMs put one of their own before
+        // the driver's.
+        let begins = may_begin && bare.starts_with(|letter: char| letter.is_ascii_digit());
+        if is_code && (begins || !codes.is_empty()) {
+            codes.push(bare);
+        }
+        let is_label = word.eq_ignore_ascii_case("error") || word == "SQLSTATE";
+        may_begin = is_code || is_label || word.ends_with(':');
+    }
+    codes
+}
+
+/// Whether a word could be MySQL's number for an error, or an SQLSTATE.
+fn has_form_of_code(word: &str) -> bool {
+    (4..=5).contains(&word.len())
+        && word.bytes().all(|byte| byte.is_ascii_digit() || byte.is_ascii_uppercase())
+        && word.ends_with(|letter: char| letter.is_ascii_digit())
 }

@@ -138,6 +138,22 @@ fn any_other_error_of_the_driver_is_passed_on() {
 }
 
 #[test]
+fn the_sql_errors_that_go_runs_too() {
+    const CASES: &str = include_str!("../../../../../testing/replies/sql.txt");
+    let guard = hold("stock");
+    let lines = CASES.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
+    for line in lines {
+        let (advice, text) = line.split_once(" | ").unwrap();
+        let result = guard.fence(Dialect::Sqlite, |_| Err(text.replace("\\n", "\n")));
+        if advice == "none" {
+            assert_fails(result, ErrorKind::Unavailable, "the fence has failed");
+        } else {
+            assert_fails(result, ErrorKind::Invalid, advice);
+        }
+    }
+}
+
+#[test]
 fn a_closure_that_hides_rows_or_errors_is_refused() {
     let database = database();
     let guard = hold("stock");
