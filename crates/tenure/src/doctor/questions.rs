@@ -17,7 +17,7 @@ use super::{
 use crate::{
     clock,
     error::{NodeError, NodeErrorKind},
-    node::PlainConnection,
+    node::{Pipeline, PlainConnection},
 };
 
 pub(super) struct Questions {
@@ -209,32 +209,39 @@ impl Questions {
         })
     }
 
-    /// Estimates the number and the memory of the server's fence keys from a sample. `SCAN` returns
-    /// keys in the order of their hashes, so its first pages are a fair sample.
+    /// Counts the server's fence keys and their memory, or estimates both from a sample.
     async fn fences(&mut self, info: &Info) -> Known<Fences> {
         let mut cursor = "0".to_owned();
-        let mut sampled = 0_u64;
-        let mut fences = Fences::default();
+        let mut sample = KeySample::default();
         for _ in 0..SAMPLE_PAGES {
-            let reply = self.ask(&["SCAN", &cursor, "COUNT", PAGE_KEYS]).await?;
+            let reply = self.ask(&["SCAN", &cursor, "COUNT", &PAGE_KEYS.to_string()]).await?;
             let [next, keys] = elements(&reply) else { return Err(UNEXPECTED.into()) };
-            for key in elements(keys) {
-                sampled += 1;
-                if let Answer::Bytes(key) = key
-                    && (key.ends_with(b":tenure.fence") || key.ends_with(b":tenure:fence"))
-                {
-                    fences.keys += 1;
-                    fences.bytes += KEY_OVERHEAD + key.len() as u64;
-                }
-            }
+            elements(keys).iter().for_each(|key| sample.add(key));
             cursor = text(next)?;
             if cursor == "0" {
-                return Ok(fences);
+                return Ok(sample.fences);
             }
         }
-        let all = info.keys_in(self.plain.address().database)?;
-        let scaled = |part: u64| part.saturating_mul(all).checked_div(sampled).ok_or(UNEXPECTED);
-        Ok(Fences { keys: scaled(fences.keys)?, bytes: scaled(fences.bytes)? })
+        // `SCAN` returns keys in the order of their hashes, so its first pages are a fair sample.
+        // But since Redis 7.4 and Valkey 8, a node of a cluster scans slot by slot.
+        if self.plain.is_cluster() {
+            sample = self.random_keys().await?;
+        }
+        sample.scaled_to(info.keys_in(self.plain.address().database)?)
+    }
+
+    async fn random_keys(&mut self) -> Known<KeySample> {
+        let failed = |error: NodeError| reason("RANDOMKEY", &error);
+        let mut sample = KeySample::default();
+        for _ in 0..SAMPLE_PAGES {
+            let mut commands = Pipeline::default();
+            (0..PAGE_KEYS).for_each(|_| commands.push(&[b"RANDOMKEY"]));
+            for reply in self.plain.ask_all(commands).await.map_err(failed)? {
+                let key = reply.map_err(|error_text| failed(self.plain.refusal(&error_text)))?;
+                sample.add(&key);
+            }
+        }
+        Ok(sample)
     }
 
     fn certificates(&self) -> Vec<Certificate> {
@@ -274,6 +281,31 @@ impl Questions {
     }
 }
 
+/// Some of a server's keys, and the fence keys among them.
+#[derive(Default)]
+struct KeySample {
+    keys: u64,
+    fences: Fences,
+}
+
+impl KeySample {
+    fn add(&mut self, key: &Answer) {
+        self.keys += 1;
+        if let Answer::Bytes(key) = key
+            && (key.ends_with(b":tenure.fence") || key.ends_with(b":tenure:fence"))
+        {
+            self.fences.keys += 1;
+            self.fences.bytes += KEY_OVERHEAD + key.len() as u64;
+        }
+    }
+
+    /// Estimates the fence keys of a server that has this many keys.
+    fn scaled_to(&self, all: u64) -> Known<Fences> {
+        let scaled = |part: u64| part.saturating_mul(all).checked_div(self.keys).ok_or(UNEXPECTED);
+        Ok(Fences { keys: scaled(self.fences.keys)?, bytes: scaled(self.fences.bytes)? })
+    }
+}
+
 /// Describes why a command failed, as a phrase for findings.
 fn reason(command: &str, error: &NodeError) -> String {
     match error.kind() {
@@ -295,10 +327,10 @@ fn is_silence(error: &NodeError) -> bool {
 
 const REWRITE: [&str; 2] = ["aof_rewrite_in_progress", "aof_rewrite_scheduled"];
 
-/// The greatest number of `SCAN` pages in a sample, which then has about 4 000 keys. If a tenth of
+/// The greatest number of pages in a sample, which then has about 4 000 keys. If a tenth of
 /// all keys are fence keys, that estimates their number to within about 5 %.
 const SAMPLE_PAGES: usize = 16;
-const PAGE_KEYS: &str = "250";
+const PAGE_KEYS: usize = 250;
 
 /// The bytes that a fence key takes beside its name, with its value and its TTL.
 const KEY_OVERHEAD: u64 = 110;

@@ -279,7 +279,7 @@ const UNKNOWNS = {
   clock_offset: ["时钟是否准确", "允许 TIME，或自行确认服务器已用 NTP 平滑校时。"],
   level: ["服务器是否会通知持有者和等待者", "稍后重试。"],
   certificate_expiry: ["证书何时过期", "自行确认证书的有效期。"],
-  fence_memory: [" fence key 占用了多少内存", "允许 SCAN 和 INFO。"],
+  fence_memory: [" fence key 占用了多少内存", "允许 SCAN 和 INFO；在集群上还要允许 RANDOMKEY。"],
   permissions: [
     "这台服务器是否可授予锁",
     "以有加锁权限的用户运行 tenure doctor，并使用不含 hash tag 的 key。",

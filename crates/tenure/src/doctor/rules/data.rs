@@ -60,7 +60,7 @@ pub(super) fn fence_memory(readings: &Readings) -> Option<Finding> {
                 "fence_memory",
                 question,
                 reason,
-                "permit SCAN and INFO",
+                "permit SCAN and INFO, and RANDOMKEY in a cluster",
             ));
         }
     };

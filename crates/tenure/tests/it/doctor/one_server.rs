@@ -1,7 +1,7 @@
 //! The flaws of a single server.
 
 use tenure::doctor::{Guarantee, Severity, Verdict};
-use tenure_testkit::Server;
+use tenure_testkit::{Cluster, Server};
 
 use super::{assert_sound, deny, examine, ids, number, only, set, sound, text};
 use crate::{nodes::name, secs, servers::with_each_kind};
@@ -69,6 +69,31 @@ fn many_fence_keys_are_estimated_from_a_sample() {
     let keys = number(only(&report, "fence_memory", Severity::Warning), "fence_keys");
     assert!((17_000..23_000).contains(&keys), "{report}");
     assert!(crate::servers::calls(&server, "scan") <= 16, "it reads only a sample");
+}
+
+#[test]
+fn fence_keys_that_share_a_slot_are_estimated_whichever_slot_that_is() {
+    with_each_kind(|kind| {
+        let cluster = Cluster::builder(kind).primaries(1).replicas(0).start();
+        let server = cluster.primary_of("a");
+        // The tags `b` and `a` have the slots 3 300 and 15 495.
+        for (of_fences, of_others) in [("a", "b"), ("b", "a")] {
+            server.cmd(&["FLUSHALL"]);
+            let fill = "for n = 1, ARGV[1] do redis.call('SET', KEYS[1] .. n .. ARGV[2], '1') end";
+            let fill = |tag: &str, count: &str, end: &str| {
+                let start = format!("{{{tag}}}:");
+                assert!(server.cmd(&["EVAL", fill, "1", &start, count, end]).is_nil());
+            };
+            fill(of_fences, "20000", ":tenure.fence");
+            fill(of_others, "10000", "");
+            let keys = examine(&cluster.url()).servers[0].fence_keys.unwrap();
+            assert!((17_000..23_000).contains(&keys), "{keys} in the slot of {of_fences}");
+        }
+        deny(server, &["-randomkey"]);
+        let report = examine(&cluster.url());
+        assert_eq!(report.servers[0].fence_keys, None);
+        assert!(report.to_string().contains("may not run RANDOMKEY"), "{report}");
+    });
 }
 
 #[test]
