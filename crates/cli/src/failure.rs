@@ -178,7 +178,10 @@ fn remedy<'a>(errors: impl Iterator<Item = &'a NodeError>) -> Option<&'static st
     match error.kind() {
         Kind::TimedOut if error.is_store() => Some("try again"),
         Kind::TooFar => Some("use a longer --ttl"),
-        Kind::Loading | Kind::Busy | Kind::Down => Some("try again later"),
+        // Not every command has a wait.
+        Kind::Loading | Kind::Busy | Kind::Down => {
+            error.hint().map(|hint| hint.trim_end_matches(", or wait longer"))
+        }
         Kind::DiskFull => {
             Some("free space on that disk, or use another file with --server file:///path")
         }

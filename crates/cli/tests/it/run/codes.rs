@@ -2,7 +2,7 @@
 
 use std::net::TcpListener;
 
-use tenure_testkit::{FakeAnswer, FakeServer, Server, ServerKind, Tenure};
+use tenure_testkit::{Cluster, FakeAnswer, FakeServer, Server, ServerKind, Tenure};
 
 #[test]
 fn an_unreachable_server_exits_69_and_names_the_cause() {
@@ -93,4 +93,12 @@ fn a_wait_without_a_limit_outlasts_a_full_server_and_says_why_it_waits() {
     server.cmd(&["CONFIG", "SET", "maxmemory", "0"]);
 
     waiting.wait().code(0).stdout("ran\n").mentions(&["still waiting for the lock \"k\""]);
+}
+
+#[test]
+fn a_cluster_that_announces_no_usable_address_names_the_settings() {
+    let cluster = Cluster::builder(ServerKind::any()).primaries(1).replicas(0).start();
+    assert!(cluster.servers()[0].cmd(&["CONFIG", "SET", "cluster-announce-ip", "a/b"]).is_ok());
+    let ran = Tenure::to("run").url(&cluster.url()).args(["-n", "k"]).sh("echo ran").run();
+    ran.code(69).stdout("").mentions(&["no usable address", "set tls-cluster yes"]);
 }

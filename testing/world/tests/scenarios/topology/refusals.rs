@@ -68,6 +68,26 @@ fn a_wait_outlasts_the_passing_errors_of_scripts_and_proxies() {
 }
 
 #[test]
+fn a_cluster_that_announces_port_0_is_told_from_one_without_slots() {
+    let at_port_0 = "*1\r\n*3\r\n:0\r\n:16383\r\n*3\r\n$0\r\n\r\n:0\r\n$2\r\nid\r\n";
+    for (map, cause) in [(at_port_0, "set tls-cluster yes"), ("*0\r\n", "it knows no slots")] {
+        let world = World::new();
+        let cluster = world.cluster(3, 0);
+        for server in cluster.nodes() {
+            server.corrupt_replies(move |received, reply| {
+                let reply = if received.mentions("SLOTS") { map.into() } else { reply };
+                vec![(ms(0), Instead::Bytes(reply))]
+            });
+        }
+        let alice = world.client("alice", &cluster.url());
+
+        let error = world.finish(alice.lock("k").try_acquire()).unwrap_err();
+
+        assert!(error.to_string().contains(cause), "{error}");
+    }
+}
+
+#[test]
 fn a_database_that_the_servers_lack_is_bad_input() {
     let world = World::new();
     let cluster = world.cluster(3, 0);

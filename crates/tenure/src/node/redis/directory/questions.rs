@@ -167,7 +167,16 @@ pub(super) async fn read_map(plain: &mut PlainConnection) -> Result<SlotMap, Nod
     match SlotMap::read(&reply, plain.address().host()) {
         None => Err(NodeError::new(plain.name(), NodeErrorKind::Protocol)),
         Some(map) if map.nodes().is_empty() => {
-            Err(NodeError::new(plain.name(), NodeErrorKind::Down).with_source("it knows no slots"))
+            let error = NodeError::new(plain.name(), NodeErrorKind::Down);
+            if matches!(&reply, Answer::Array(ranges) if ranges.is_empty()) {
+                return Err(error.with_source("it knows no slots"));
+            }
+            // Before Redis 7.2, a node with only a TLS port announces port 0 by default.
+            Err(error.reworded(
+                Some("announces no usable address for any node of its cluster, such as port 0"),
+                "if the nodes have only a tls-port, set tls-cluster yes on each; otherwise check \
+                 their cluster-announce settings",
+            ))
         }
         Some(map) => Ok(map),
     }
