@@ -7,6 +7,7 @@ import { test } from "node:test";
 import { TenureError } from "tenure";
 
 import { start } from "./support/programs.mjs";
+import { startProxy } from "./support/proxy.mjs";
 import { recipe } from "./support/recipes.mjs";
 import { connectWithin, server, uniqueKey } from "./support/servers.mjs";
 
@@ -46,6 +47,33 @@ test("SIGTERM finishes a running and a waiting job, and leaves the others queued
   const finished = await program.finish();
   assert.deepEqual(finished.sort(), ["a", "b"]);
   assert.ok(await server.isClean(key));
+});
+
+/** Holds a lock until SIGTERM, in a service that survives unhandled rejections. */
+function holdUntilSignal({ tenure, url, OPTIONS, key, handler }) {
+  process.on("unhandledRejection", () => process.exit(3));
+  // This stands for any other handle, such as a database pool.
+  setInterval(() => {}, 1_000);
+  const client = new tenure.Client(url, OPTIONS);
+  const running = client.lock(key).run(() => {
+    const signalled = new Promise((resolve) => process.once("SIGTERM", resolve));
+    console.log("holding");
+    return signalled;
+  });
+  new Function("client", "worker", handler)(client, { close: () => running });
+}
+
+test("SIGTERM ends the process in an outage too", async (t) => {
+  const [handler] = GUIDE.match(/^process\.on\w*\("SIGTERM".*?^}\);/ms);
+  const proxy = await startProxy(t);
+  const options = { ttl: 600_000 };
+  const data = { url: proxy.url, OPTIONS: options, key: uniqueKey(), handler };
+  const program = start(t, holdUntilSignal, data);
+  await program.expect("holding");
+  proxy.vanish();
+  program.kill("SIGTERM");
+  assert.equal((await program.wait()).code, 0, program.errors);
+  assert.match(program.errors, /unavailable/);
 });
 
 test("the manual's recipe sells each item once", async (t) => {

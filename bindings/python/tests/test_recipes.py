@@ -284,6 +284,29 @@ def test_sigterm_finishes_the_job_and_leaves_the_others(state, programs, url, se
     assert server.is_clean(key)
 
 
+def test_sigterm_ends_the_loop_without_an_error_in_an_outage(programs, proxy, key):
+    def worker(code, url, key):
+        client = tenure.Client(url, ttl=600)
+
+        def run_next_job():
+            with client.lock(key).acquire():
+                print("holding")
+                input()
+
+        page = {"tenure": tenure}
+        exec(code, page)
+        page["work_until_sigterm"](client, run_next_job)
+
+    (code,) = [code for code in snippets("docs/python.md") if "SIGTERM" in code]
+    program = programs.start(worker, code, proxy.url, key)
+    program.expect("holding")
+    proxy.vanish()
+    program.process.send_signal(signal.SIGTERM)
+    program.proceed()
+    assert program.wait() == (0, [])
+    assert "WARNING:root:" in program.errors
+
+
 def test_the_recipe_for_sql_sells_exactly_the_stock(url, key, database):
     database.run("INSERT INTO stock VALUES (7, 20)")
     database.run("CREATE TABLE orders (id TEXT PRIMARY KEY)")
