@@ -167,6 +167,30 @@ test("a credentialsProvider beside a user name gives the login", async (t) => {
   await leadsTo(t, createClient({ socket, username: "app", credentialsProvider }), guarded);
 });
 
+test("a credentialsProvider wins over a leftover password, but not over the URL's", async (t) => {
+  const provider = (login) => ({
+    type: "async-credentials-provider",
+    credentials: async () => ({ username: login.username, password: login.password }),
+  });
+  const credentialsProvider = provider({ password: PASSWORD });
+  const options = { socket: placeOf(guarded), password: "revoked", credentialsProvider };
+  await leadsTo(t, createClient({ ...options }), guarded);
+  await leadsTo(t, options, guarded);
+
+  const overridden = { url: guarded, credentialsProvider: provider({ password: "revoked" }) };
+  await leadsTo(t, createClient({ ...overridden }), guarded);
+  await leadsTo(t, overridden, guarded);
+});
+
+test("the option password of node-redis does not depend on the event loop", async (t) => {
+  const redis = createClient({ socket: placeOf(guarded), password: PASSWORD });
+  const client = Client.fromRedis(redis);
+  t.after(() => client.close());
+  const asked = t.mock.method(redis.options.credentialsProvider, "credentials");
+  await client.lock(uniqueKey(), { maxHold: 60_000 }).run(() => {});
+  assert.equal(asked.mock.callCount(), 0);
+});
+
 test("an array of clients makes a quorum, and each server keeps its login", async (t) => {
   const quorum = addressOf("quorum");
   const servers = quorum.split(",").map((address) => address.split("?")[0]);

@@ -124,9 +124,9 @@ function connection(options: Fields): Connection {
   if (socket.tls === true || all.tls !== undefined) {
     all.tls = tlsIn("socket", socket);
   }
-  // node-redis wraps even a fixed login in a provider. Prefer the fixed login, which the engine can
-  // use without the event loop.
-  if (isSet(options.credentialsProvider) && !isSet(all.password)) {
+  // node-redis always logs in by a provider. If that only wraps the password, prefer the password,
+  // which the engine can use without the event loop.
+  if (isSet(options.credentialsProvider) && !(isSet(all.password) && wrapsPassword(options))) {
     // Detect RESP2. If `RESP` is not set, `maintNotifications` reveals the protocol: node-redis 5
     // defaults to RESP2, and then sets that option to "disabled".
     const hasResp2 =
@@ -135,6 +135,23 @@ function connection(options: Fields): Connection {
   }
   return all;
 }
+
+/**
+ * Whether node-redis logs in with the fixed password. It does if the URL has a login, which replaces
+ * any provider, or if it has made the provider itself from the option `password`. Only the source of
+ * that provider tells it from the user's. If a later version words it otherwise, the provider is
+ * asked, and gives the same password.
+ */
+function wrapsPassword({ url, credentialsProvider }: Fields): boolean {
+  const source = String(fields(credentialsProvider).credentials).replace(/\s/g, "");
+  return URL_WITH_LOGIN.test(String(url)) || OWN_PROVIDER.test(source);
+}
+
+const URL_WITH_LOGIN = /^\w+:\/\/[^/?]+@/;
+
+/** A bundler may number the name `options`, and a minifier shortens it. */
+const OWN_PROVIDER =
+  /^async\(\)=>\(\{username:(options\d*|\w\w?)\.username,password:\1\.password\}\)$/;
 
 function credentialsOf(provider: Provider, hasResp2: boolean): (() => Promise<Connection>) | Error {
   switch (provider.type) {
