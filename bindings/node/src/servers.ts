@@ -55,12 +55,21 @@ export interface ServerOptions {
    * `?eviction=accept` in the address. A lock may then get a second holder, and a job may run twice.
    */
   eviction?: "accept" | undefined;
+  /**
+   * How many reads and commits of `guard.data` may be under way at one server, from 2 to 4096, like
+   * `?max_guarded_calls=N` in the address. Raise it for a slow disk, and set it to 64 for slow
+   * commands or large replies.
+   */
+  maxGuardedCalls?: number | undefined;
   /** Certificates and keys from memory. The address must begin with `rediss`. */
   tls?: TlsOptions | undefined;
 }
 
 /** The checked address, login and TLS settings, as the addon takes them. @internal */
-export interface ServerSettings extends Omit<ServerOptions, "replicas" | "eviction" | "tls"> {
+export interface ServerSettings extends Omit<
+  ServerOptions,
+  "replicas" | "eviction" | "maxGuardedCalls" | "tls"
+> {
   address: string;
   tls: TlsSettings;
 }
@@ -84,6 +93,7 @@ export const SERVER_OPTIONS = [
   "sentinelPassword",
   "replicas",
   "eviction",
+  "maxGuardedCalls",
   "tls",
 ];
 
@@ -134,16 +144,17 @@ function addressOf(given: unknown): string {
 }
 
 /**
- * Adds the options `replicas` and `eviction` to the address, unless it is that of a store, which
- * needs neither. The library checks their values.
+ * Adds the options `replicas`, `eviction` and `maxGuardedCalls` to the address, unless it is that of
+ * a store, which needs none of them. The library checks their values.
  */
-function withParameters(address: string, { replicas, eviction }: Record<string, unknown>): string {
+function withParameters(address: string, options: Record<string, unknown>): string {
+  const { replicas, eviction, maxGuardedCalls } = options;
   const parameters: string[] = [];
   if (replicas !== undefined) {
-    if (typeof replicas !== "number") {
-      throw wrongType("replicas", "a number", replicas);
-    }
-    parameters.push(`replicas=${String(replicas)}`);
+    parameters.push(`replicas=${count("replicas", replicas)}`);
+  }
+  if (maxGuardedCalls !== undefined) {
+    parameters.push(`max_guarded_calls=${count("maxGuardedCalls", maxGuardedCalls)}`);
   }
   if (eviction !== undefined) {
     parameters.push(`eviction=${encodeURIComponent(text("eviction", eviction))}`);
@@ -152,6 +163,13 @@ function withParameters(address: string, { replicas, eviction }: Record<string, 
     return address;
   }
   return `${address}${address.includes("?") ? "&" : "?"}${parameters.join("&")}`;
+}
+
+function count(name: string, value: unknown): string {
+  if (typeof value !== "number") {
+    throw wrongType(name, "a number", value);
+  }
+  return String(value);
 }
 
 /**

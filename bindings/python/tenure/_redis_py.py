@@ -21,6 +21,8 @@ _SCHEMES = {
     "SentinelManagedSSLConnection": "rediss-sentinel",
 }
 
+_OWN_PARAMETERS = ["replicas", "eviction", "max_guarded_calls"]
+
 _REPLACEABLE = ["db", "encoding"]
 
 _COPIED_OF_TLS = ["ssl_ca_certs", "ssl_certfile", "ssl_keyfile", "ssl_cert_reqs"]
@@ -61,7 +63,7 @@ def arguments_of(
     _refuse_unsupported(settings)
     query = {"db": settings.get("db") or 0}
     # Copy tenure's own parameters. redis-py keeps unknown URL parameters among its settings.
-    query |= {name: settings[name] for name in ["replicas", "eviction"] if name in settings}
+    query |= {name: settings[name] for name in _OWN_PARAMETERS if name in settings}
     if scheme.startswith("rediss"):
         query |= _tls_parameters(settings)
     arguments = _login_at_servers(settings, own_login)

@@ -41,6 +41,7 @@ class ClientBase(Shared):
         sentinel_password: str | None = None,
         replicas: int | None = None,
         eviction: Literal["accept"] | None = None,
+        max_guarded_calls: int | None = None,
         **options: Unpack[OptionsWithWait],
     ) -> None:
         """Checks the address. It connects at its first call in each process.
@@ -63,6 +64,9 @@ class ClientBase(Shared):
                 all, a failover can promote one that lacks them.
             eviction: As ``?eviction=accept``: go on at a server that is evicting keys, where a lock
                 may get a second holder and a job may run twice.
+            max_guarded_calls: As ``?max_guarded_calls=N``: how many reads and commits of
+                ``guard.data`` may be under way at one server, from 2 to 4096. Raise it for a slow
+                disk, and set it to 64 for slow commands or large replies.
             **options: The defaults of its locks; see `tenure.Options`.
 
         Raises:
@@ -85,7 +89,8 @@ class ClientBase(Shared):
             _credentials.check(credentials)
             if login or password_file is not None:
                 raise Invalid("credentials: it replaces username, password and password_file")
-        parameters = login | _replicas(replicas)
+        parameters = login | _count("replicas", replicas)
+        parameters |= _count("max_guarded_calls", max_guarded_calls)
         if eviction is not None:
             parameters["eviction"] = _arguments.text("eviction", eviction)
         self._credentials = credentials
@@ -107,6 +112,7 @@ class ClientBase(Shared):
         credentials: Callable[[], Credentials] | None = None,
         replicas: int | None = None,
         eviction: Literal["accept"] | None = None,
+        max_guarded_calls: int | None = None,
         replace: Mapping[str, object] | None = None,
         **options: Unpack[OptionsWithWait],
     ) -> Self:
@@ -124,6 +130,7 @@ class ClientBase(Shared):
             credentials: Replaces its whole login there.
             replicas: How many replicas must have each grant and commit.
             eviction: With ``"accept"``, go on at a server that is evicting keys.
+            max_guarded_calls: How many reads and commits may be under way at one server.
             replace: Settings of redis-py that replace its own, even those that would be refused,
                 such as ``{"ssl_ciphers": None}``.
             **options: The defaults of its locks.
@@ -140,7 +147,14 @@ class ClientBase(Shared):
         own = {name: value for name, value in login.items() if value is not None}
         replace = {} if replace is None else replace
         copied = _redis_py.arguments_of(redis, own, replace)
-        client = cls(**copied, prefix=prefix, replicas=replicas, eviction=eviction, **options)
+        client = cls(
+            **copied,
+            prefix=prefix,
+            replicas=replicas,
+            eviction=eviction,
+            max_guarded_calls=max_guarded_calls,
+            **options,
+        )
         client._codec = _redis_py.codec_of(redis, replace)
         return client
 
@@ -198,12 +212,12 @@ def _sentinel_login(username: str | None, password: str | None) -> tuple[str, st
     return None
 
 
-def _replicas(count: object) -> dict[str, str]:
+def _count(name: str, count: object) -> dict[str, str]:
     if count is None:
         return {}
     if not isinstance(count, int) or isinstance(count, bool):
-        raise _arguments.wrong_type("replicas", "an int", count)
-    return {"replicas": str(count)}
+        raise _arguments.wrong_type(name, "an int", count)
+    return {name: str(count)}
 
 
 def _addresses(given: str, password_file: str | None, parameters: dict[str, str]) -> str:

@@ -74,7 +74,9 @@ function connection(options: Fields): Connection {
   }
   const { host, port, path, db: database, username, password, replicas, eviction } = options;
   const copied = { host, port, path, database, username, password, replicas, eviction };
-  return { ...copied, tls: tls("tls", options.tls) };
+  // ioredis keeps a URL's parameter under its own name, and `partsOfUrl` under ours.
+  const maxGuardedCalls = options.max_guarded_calls ?? options.maxGuardedCalls;
+  return { ...copied, maxGuardedCalls, tls: tls("tls", options.tls) };
 }
 
 function tls(name: string, given: unknown): Fields | Error | undefined {

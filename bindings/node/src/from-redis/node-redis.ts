@@ -119,7 +119,11 @@ function connection(options: Fields): Connection {
   const hasUrl = isSet(options.url) && !isSet(path);
   const ofUrl = hasUrl ? partsOfUrl("url", text("url", options.url)) : {};
   const query = new URLSearchParams(String(options.url).split("?")[1]);
-  const own = { replicas: query.get("replicas"), eviction: query.get("eviction") };
+  const own = {
+    replicas: query.get("replicas"),
+    eviction: query.get("eviction"),
+    maxGuardedCalls: query.get("max_guarded_calls"),
+  };
   const all: Connection = { host, port, path, database, username, password, ...own, ...ofUrl };
   if (socket.tls === true || all.tls !== undefined) {
     all.tls = tlsIn("socket", socket);

@@ -35,9 +35,10 @@ export interface Connection extends Place {
   username?: unknown;
   password?: unknown;
   credentials?: unknown;
-  /** tenure's parameters `replicas` and `eviction`, if the other client's URL has them. */
+  /** tenure's own parameters, if the other client's URL has them. */
   replicas?: unknown;
   eviction?: unknown;
+  maxGuardedCalls?: unknown;
   /** The TLS options, or the error if they cannot be copied. Absent without TLS. */
   tls?: Fields | Error | undefined;
 }
@@ -78,6 +79,7 @@ export function partsOfUrl(name: string, given: string): Connection {
         password: decodeURIComponent(url.password),
         replicas: url.searchParams.get("replicas"),
         eviction: url.searchParams.get("eviction"),
+        maxGuardedCalls: url.searchParams.get("max_guarded_calls"),
         tls: url.protocol === "rediss:" ? {} : undefined,
       });
     }
@@ -108,7 +110,8 @@ export function ofCluster(nodes: Connection[], prefix: unknown, selected: unknow
   const tls = nodes.find((node) => node.tls !== undefined)?.tls;
   const replicas = nodes.find((node) => isSet(node.replicas))?.replicas;
   const eviction = nodes.find((node) => isSet(node.eviction))?.eviction;
-  const toAll = { ...(withLogin ?? nodes[0]), tls, replicas, eviction };
+  const maxGuardedCalls = nodes.find((node) => isSet(node.maxGuardedCalls))?.maxGuardedCalls;
+  const toAll = { ...(withLogin ?? nodes[0]), tls, replicas, eviction, maxGuardedCalls };
   const copied = settings(`-cluster://${hosts.join(",")}?`, toAll, { prefix });
   const ours = Number(toAll.database) || 0;
   const theirs = Number(selected) || 0;
@@ -156,11 +159,11 @@ function settings(middle: string, connection: Connection, options: Fields): Redi
   const { username } = connection;
   const login = credentials === undefined ? loginOf(connection) : { username, credentials };
   const scheme = tls === undefined ? "redis" : "rediss";
-  const count = connection.replicas;
-  const replicas = isSet(count) ? Number(digits("replicas", count, 0)) : undefined;
+  const replicas = countIfSet("replicas", connection.replicas);
+  const maxGuardedCalls = countIfSet("max_guarded_calls", connection.maxGuardedCalls);
   return {
     address: `${scheme}${middle}db=${digits("database", connection.database, 0)}`,
-    options: whichAreSet({ ...options, ...login, replicas, eviction, tls }),
+    options: whichAreSet({ ...options, ...login, replicas, eviction, maxGuardedCalls, tls }),
   };
 }
 
@@ -181,6 +184,10 @@ function hostAndPort(place: Place, defaultPort: number): string {
   const host = isSet(place.host) ? text("host", place.host) : "localhost";
   const encoded = isIPv6(host) ? `[${encodeURI(host)}]` : encodeURIComponent(host);
   return `${encoded}:${digits("port", place.port, defaultPort)}`;
+}
+
+function countIfSet(name: string, given: unknown): number | undefined {
+  return isSet(given) ? Number(digits(name, given, 0)) : undefined;
 }
 
 /** Checks a whole number, which may be a string from the environment, and returns its digits. */

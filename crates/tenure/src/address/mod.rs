@@ -21,7 +21,7 @@ mod settings;
 mod tls;
 mod topology;
 
-use std::{fmt, path::PathBuf, sync::Arc};
+use std::{fmt, ops::RangeInclusive, path::PathBuf, sync::Arc};
 
 use percent_encoding::percent_decode_str;
 use tenure_core::{Shown, topology::HostPort};
@@ -93,12 +93,19 @@ pub(crate) struct ServerAddress {
     pub(crate) batches: bool,
     /// Whether the user has chosen, with `eviction=accept`, to go on at a server that evicts keys.
     pub(crate) accepts_eviction: bool,
+    /// The most guarded calls at one server, within [`GUARDED_CALLS`]; `None` if that limit follows
+    /// the server's distance.
+    pub(crate) max_guarded_calls: Option<usize>,
     /// How to encrypt the connection; `None` for plain text.
     #[cfg(feature = "tls")]
     pub(crate) tls: Option<Arc<Tls>>,
     /// Warnings if the address works but is not safe.
     pub(crate) warnings: Vec<String>,
 }
+
+/// The values of `max_guarded_calls`. Go needs at least one read and one commit, and the most fill a
+/// batch on each connection for data.
+pub(crate) const GUARDED_CALLS: RangeInclusive<usize> = 2..=4_096;
 
 /// The settings that a program applies to all servers of a client, in addition to their addresses.
 #[derive(Clone, Default)]
@@ -155,6 +162,7 @@ impl ServerAddress {
             durable: self.durable,
             batches: self.batches,
             accepts_eviction: self.accepts_eviction,
+            max_guarded_calls: self.max_guarded_calls,
             #[cfg(feature = "tls")]
             tls: self.tls.clone(),
             warnings: Vec::new(),

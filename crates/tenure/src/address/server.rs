@@ -7,7 +7,7 @@ use tenure_core::topology::HostPort;
 #[cfg(feature = "tls")]
 use super::tls::Tls;
 use super::{
-    Endpoint, Login, Sentinels, ServerAddress, ServerSettings, Topology,
+    Endpoint, GUARDED_CALLS, Login, Sentinels, ServerAddress, ServerSettings, Topology,
     credential::{self, Credential},
     decode,
     extent::Extent,
@@ -142,6 +142,7 @@ fn server(
         Some(Ok(replicas)) => Some(replicas.into()),
         Some(Err(_)) => return Err("`replicas` must be a number, such as `replicas=1`".into()),
     };
+    let max_guarded_calls = settings.get("max_guarded_calls").map(max_guarded_calls).transpose()?;
     let login = login_of(login, settings, common, &mut warnings)?.map(Arc::new);
     Ok(ServerAddress {
         place,
@@ -153,9 +154,19 @@ fn server(
         durable,
         batches,
         accepts_eviction,
+        max_guarded_calls,
         #[cfg(feature = "tls")]
         tls: None,
         warnings,
+    })
+}
+
+/// Parses the value of `max_guarded_calls`.
+fn max_guarded_calls(text: &str) -> Result<usize, String> {
+    let count = text.parse().ok().filter(|count| GUARDED_CALLS.contains(count));
+    count.ok_or_else(|| {
+        let (least, most) = GUARDED_CALLS.into_inner();
+        format!("`max_guarded_calls` must be a number from {least} to {most}")
     })
 }
 

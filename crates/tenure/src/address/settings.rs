@@ -92,11 +92,12 @@ pub(super) fn names_file(setting: &str) -> bool {
         .contains(&setting)
 }
 
-const OF_SERVER: [&str; 9] = [
+const OF_SERVER: [&str; 10] = [
     "batch",
     "db",
     "durable",
     "eviction",
+    "max_guarded_calls",
     "password",
     "password_file",
     "replicas",

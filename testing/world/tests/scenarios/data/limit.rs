@@ -3,7 +3,7 @@
 use tenure::LockGuard;
 use tenure_world::{Client, Task, World, timeout};
 
-use super::{LOG, MOMENT, append, get, holder, is_data, setups};
+use super::{LOG, MOMENT, NOT_WRITTEN, append, get, holder, is_data, setups};
 use crate::{LONG, in_each, lease::hold, ms, secs};
 
 /// The limit that the manual states for a nearby server.
@@ -53,6 +53,62 @@ fn a_distant_server_gets_more_calls_for_each_millisecond_of_the_round_trip() {
         most = most.max(server.take_received().into_iter().filter(is_data).count());
     }
     assert_eq!(most, 20 * 32);
+}
+
+#[test]
+fn the_setting_replaces_the_limit_at_any_distance() {
+    for (limit, round_trip) in [(2, ms(1)), (300, ms(1)), (64, ms(20))] {
+        in_each(setups(), |world, deployment| {
+            let url = deployment.url();
+            let separator = if url.contains('?') { '&' } else { '?' };
+            let alice =
+                world.client("alice", &format!("{url}{separator}max_guarded_calls={limit}"));
+            let route = deployment.routes_of(&alice, "k").remove(0);
+            let server = deployment.servers_of("k").remove(0);
+            route.delay_replies(round_trip);
+            let guard = hold(world, &alice.lock("k").ttl(LONG));
+            world.finish(append(guard.data(), "a")).unwrap();
+            route.delay_replies(ms(20));
+            drop(server.take_received());
+
+            let reads: Vec<_> =
+                (0..6 * limit).map(|_| world.start(get(guard.data(), LOG))).collect();
+
+            let mut most = 0;
+            while !reads.iter().all(Task::is_finished) {
+                world.advance(ms(20));
+                most = most.max(server.take_received().into_iter().filter(is_data).count());
+            }
+            assert_eq!(most, limit);
+        });
+    }
+}
+
+#[test]
+fn a_timeout_at_the_limit_names_the_setting_if_a_higher_value_helps() {
+    let large_key = format!("{LOG}{}", "x".repeat(10_000));
+    for (query, key, ahead, is_named) in [
+        ("", LOG, 10 * PROMISED_CALLS, true),
+        ("?max_guarded_calls=2", LOG, 20, true),
+        ("?max_guarded_calls=4096", LOG, 7 * 4_096, false),
+        ("", &large_key, 10 * PROMISED_CALLS, false),
+    ] {
+        let world = World::new();
+        let server = world.server();
+        let (alice, guard) = holder(&world, &format!("{}{query}", server.url()), LONG);
+        // The calls of this holder have 5 s, and those ahead of them have longer.
+        let hurried = hold(&world, &alice.lock("{k}:hurried").ttl(secs(5)));
+        alice.route_to(&server).delay_replies(ms(900));
+        for key in vec![key.to_owned(); ahead] {
+            world.start(get(guard.data(), key));
+        }
+        world.advance(MOMENT);
+
+        let error = world.finish(append(hurried.data(), "b")).unwrap_err().to_string();
+
+        assert!(error.contains(NOT_WRITTEN), "{error}");
+        assert_eq!(error.contains("raise max_guarded_calls"), is_named, "{error}");
+    }
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Guarded reads and commits over the client's own connections.
 
 mod connections;
+mod envelope;
 mod limit;
 mod outcomes;
 mod replicas;

@@ -5,7 +5,7 @@
 //! * Small requests that are queued together leave as one *batch*, which shares a write and the
 //!   server's fsync. A connection carries one batch at a time, so later calls take another.
 //! * All connections to a server together carry at most 64 requests at a time, or more if the
-//!   server is far away.
+//!   server is far away. `?max_guarded_calls=N` replaces that limit.
 //! * A large request is sent alone. A read whose reply is too large for a batch is sent again,
 //!   alone.
 //! * Each reply of the script contains its request's id, but an error from the server itself does

@@ -14,6 +14,7 @@ use super::{
     request::{DataAttempt, DataReply, QueuedAttempt},
 };
 use crate::{
+    address::GUARDED_CALLS,
     clock,
     error::{NodeError, NodeErrorKind},
     node::redis::{
@@ -73,15 +74,18 @@ impl DataPool {
             is_opening: Cell::new(false),
             open_count: Cell::new(0),
             in_flight: Cell::new(0),
-            max_in_flight: Cell::new(CALLS_NEARBY),
+            max_in_flight: Cell::new(server.address.max_guarded_calls.unwrap_or(CALLS_NEARBY)),
             generation: Cell::new(0),
             aborted: Notify::new(),
         })
     }
 
-    /// Adapts the limit on calls to the server's distance. `shortest` must not include a backlog,
-    /// or a busy server would get even more calls.
+    /// Adapts the limit on calls to the server's distance, unless the user has set it. `shortest`
+    /// must not include a backlog, or a busy server would get even more calls.
     pub(in crate::node::redis) fn set_round_trip(&self, shortest: Duration) {
+        if self.server.address.max_guarded_calls.is_some() {
+            return;
+        }
         let millis = usize::try_from(shortest.as_millis()).unwrap_or(usize::MAX);
         self.max_in_flight.set(millis.saturating_mul(CALLS_PER_MS).max(CALLS_NEARBY));
     }
@@ -116,9 +120,24 @@ impl DataPool {
             None => Err(self.server.error(NodeErrorKind::TimedOut)),
         };
         match answer {
-            Err(error) if !is_sent.get() => Ok(DataReply::NotSent(error)),
+            Err(error) if !is_sent.get() => Ok(DataReply::NotSent(self.naming_the_limit(error))),
             answer => answer.map_err(NodeError::maybe_applied),
         }
+    }
+
+    /// Rewords the error of an attempt that was not sent, if it has timed out at the limit on calls
+    /// and that limit can be raised. Large requests never reach the default limit: they run out of
+    /// connections first.
+    fn naming_the_limit(&self, error: NodeError) -> NodeError {
+        let limit = self.max_in_flight.get();
+        let is_at_limit = self.in_flight.get() >= limit && limit < *GUARDED_CALLS.end();
+        if error.kind() != NodeErrorKind::TimedOut || !is_at_limit {
+            return error;
+        }
+        error.described_as("has not got the call in time").with_source(format!(
+            "it waited behind this client's limit of {limit} guarded calls; if the server has \
+             capacity to spare, raise max_guarded_calls"
+        ))
     }
 
     /// Closes the idle connections now, and the others after their batches.
@@ -315,7 +334,7 @@ const MAX_CONNECTIONS: usize = 32;
 /// The most requests in a batch. The server runs this many scripts in a few milliseconds.
 const MAX_BATCH: usize = 128;
 
-/// The most guarded calls that a client has at a nearby server, in one batch or in several. A server
+/// The default limit on guarded calls at a nearby server, in one batch or in several. A server
 /// runs the calls that it has received before it reads anybody's next renewal. Even if each takes
 /// 8 ms, this many leave others time to renew a lease of a few seconds.
 const CALLS_NEARBY: usize = 64;
