@@ -41,11 +41,13 @@ type Name = wire.FollowerName
 
 type counted struct {
 	name Name
-	// failingSince is when the first of the writes was sent that this replica has missed in a row, or zero.
+	// hasMissed says that this replica has missed the last write. failingSince is when the first of those was sent that
+	// it has missed in a row.
+	hasMissed    bool
 	failingSince clock.Instant
 }
 
-func (c counted) isFailing() bool { return c.failingSince != 0 }
+func (c counted) isFailing() bool { return c.hasMissed }
 
 // Wait is a WAIT behind some writes, with its answer.
 type Wait struct {
@@ -194,13 +196,14 @@ func (s *State) recordConfirmers(now, sent clock.Instant, confirmers []wire.Foll
 	for i := range s.counted {
 		replica := &s.counted[i]
 		if _, hasConfirmed := find(confirmers, replica.name); hasConfirmed {
-			replica.failingSince = 0
+			replica.hasMissed = false
 			hasAnyConfirmed = true
 			continue
 		}
 		if !replica.isFailing() || !continues {
 			replica.failingSince = sent
 		}
+		replica.hasMissed = true
 		s.lastFailure = now
 	}
 	return hasAnyConfirmed

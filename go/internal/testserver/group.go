@@ -53,20 +53,16 @@ func (g *Group) StartCluster() (addresses []string) {
 	return addresses
 }
 
-// StartSentinels adds a primary, its replica and three sentinels, and returns the sentinels' addresses.
+// StartSentinels adds a primary and three sentinels, and returns the sentinels' addresses. The primary has no replica:
+// a real one acknowledges in real time, so what a client on virtual time counts would depend on the tests before it.
 func (g *Group) StartSentinels() (addresses []string) {
-	// With the default delay, the replica would start 5 s later.
-	primary := g.Start("repl-diskless-sync-delay 0")
-	target := host + " " + primary.port
-	replica := g.Start("replicaof " + target)
-	replica.awaitReply("master_link_status:up", "info", "replication")
-	primary.awaitReply("state=online", "info", "replication")
+	target := host + " " + g.Start().port
 	var sentinels []*Server
 	for range 3 {
 		sentinels = append(sentinels, g.Start("sentinel monitor "+MasterName+" "+target+" 2"))
 	}
 	for _, sentinel := range sentinels {
-		sentinel.awaitReply("num-slaves 1 num-other-sentinels 2", "sentinel", "master", MasterName)
+		sentinel.awaitReply("num-other-sentinels 2", "sentinel", "master", MasterName)
 		addresses = append(addresses, sentinel.Address)
 	}
 	return addresses

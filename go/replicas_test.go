@@ -1,0 +1,431 @@
+package tenure
+
+// The default that waits for a primary's replicas. testing/replicas has the rule for each reply.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"example.com/tenure/internal/wire"
+)
+
+// standInReplica is the replica that each primary pretends to have.
+type standInReplica struct {
+	// fault is nil while the replica confirms each write.
+	fault atomic.Pointer[replicaFault]
+	// answerToWait, if set, replaces the reply to WAIT, which then takes no time.
+	answerToWait atomic.Pointer[any]
+	// other answers further commands.
+	other atomic.Pointer[func(string, command) any]
+}
+
+type replicaFault struct {
+	kind  string
+	since time.Time
+}
+
+func (r *standInReplica) fail(kind string) { r.fault.Store(&replicaFault{kind, time.Now()}) }
+
+func (r *standInReplica) recover() { r.fault.Store(nil) }
+
+func (r *standInReplica) setAnswerToWait(reply any) { r.answerToWait.Store(&reply) }
+
+func (r *standInReplica) answer(address string, c command) any {
+	fault := r.fault.Load()
+	switch {
+	case c[0] == "wait" && r.answerToWait.Load() != nil:
+		return *r.answerToWait.Load()
+	case c[0] == "wait" && fault == nil:
+		return "1"
+	case c[0] == "wait":
+		return "0"
+	case c[0] == "info" && (len(c) == 1 || c[1] == "replication"):
+		return listingWith(fault)
+	case r.other.Load() != nil:
+		return (*r.other.Load())(address, c)
+	default:
+		return nil
+	}
+}
+
+func listingWith(fault *replicaFault) string {
+	const head = "role:master\r\nmaster_repl_offset:100\r\n"
+	const line = "slave0:ip=10.0.0.2,port=6379,state=online,offset=%d,lag=%d\r\n"
+	switch {
+	case fault == nil:
+		return head + fmt.Sprintf(line, 100, 0)
+	case fault.kind == "lagging":
+		return head + fmt.Sprintf(line, 50, 0)
+	case fault.kind == "silent":
+		return head + fmt.Sprintf(line, 50, time.Since(fault.since)/time.Second)
+	default:
+		return head
+	}
+}
+
+// delayWait lets a WAIT that gets too few replicas take its timeout.
+func (r *standInReplica) delayWait(c command) verdict {
+	if c[0] == "wait" && c[1] != "0" && r.fault.Load() != nil && r.answerToWait.Load() == nil {
+		millis, _ := strconv.Atoi(c[2])
+		time.Sleep(time.Duration(millis) * time.Millisecond)
+	}
+	return pass
+}
+
+// withReplica returns a user with the default settings, whose primary has a working replica.
+func (w *world) withReplica() (user, *standInReplica) {
+	replica := &standInReplica{}
+	w.pretend(replica.answer)
+	u := w.user()
+	u.set(replica.delayWait)
+	return u, replica
+}
+
+func (w *world) sell(guard *Guard) error {
+	return guard.Data().Commit(w.Context(), func(p redis.Pipeliner) { p.Incr(w.Context(), "{"+w.key+"}:sold") })
+}
+
+// stalls checks that a call succeeds once the replica has been given up.
+func (w *world) stalls(call func() error) {
+	w.Helper()
+	began := time.Now()
+	w.ok(call())
+	took := time.Since(began)
+	w.check(took >= 3*time.Second && took < 4500*time.Millisecond, "the call has taken %v", took)
+	awaitIdle()
+	w.mentions(w.logged(), `writes go on without a replica" server=`)
+	w.mentions(w.logged(), "replica=10.0.0.2:6379")
+}
+
+func TestAPrimaryWithoutReplicasCostsOneLookASecondAndNoRoundTrip(t *testing.T) {
+	everywhere(t, func(w *world) {
+		u := w.user()
+		first := w.hold(u.lock)
+		w.ok(w.sell(first))
+		w.ok(first.Release(w.Context()))
+		u.setLatency(time.Millisecond)
+		looks := u.countNamed("info")
+		began := time.Now()
+		for range 1000 {
+			guard := w.hold(u.lock)
+			w.ok(w.sell(guard))
+			w.ok(guard.Release(w.Context()))
+		}
+		w.check(time.Since(began) == 3*time.Second, "3 000 requests have taken %v", time.Since(began))
+		looks = u.countNamed("info") - looks
+		w.check(looks >= 2 && looks <= 3, "there were %d looks", looks)
+		w.check(u.countNamed("wait") == 0, "it has sent WAIT")
+	})
+}
+
+func TestEachWriteWaitsForAReplicaByDefault(t *testing.T) {
+	everywhere(t, func(w *world) {
+		u, _ := w.withReplica()
+		s := w.shop()
+		var guard *Guard
+		for _, write := range []func(){
+			func() { guard = w.hold(u.lock) },
+			func() { w.ok(w.sell(guard)) },
+			func() { w.ok(s.sell(w.Context(), guard)) },
+			func() { w.ok(guard.Extend(w.Context(), ttl)) },
+			func() { time.Sleep(ttl / 3) },
+			func() { w.hold(u.Lock(w.key+":shared", Options{TTL: ttl}).Reader()) },
+		} {
+			waits := u.countNamed("wait")
+			write()
+			w.check(u.countNamed("wait") == waits+1, "%d WAITs follow the first %d", u.countNamed("wait")-waits, waits)
+		}
+		w.check(!strings.Contains(w.logged(), "replica"), "it has logged %s", w.logged())
+	})
+}
+
+func TestZeroReplicasWaitsForNone(t *testing.T) {
+	everywhere(t, func(w *world) {
+		u, _ := w.withReplica()
+		u.apply(WithReplicas(0))
+		guard := w.hold(u.lock)
+		w.ok(w.sell(guard))
+		looks := u.countNamed("info")
+		time.Sleep(ttl)
+		w.check(u.countNamed("wait") == 0 && u.countNamed("info") == looks, "it has sent %q", u.commands())
+	})
+}
+
+func TestAClientThatAcceptsEvictionStillCountsReplicas(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		u, _ := w.withReplica()
+		u.apply(WithEvictionAccepted())
+		w.hold(u.lock)
+		w.check(u.countNamed("wait") == 1, "it has sent %q", u.commands())
+	})
+}
+
+func TestTheRequestThatShowsTheFirstReplicaIsRepeatedWithAWait(t *testing.T) {
+	everywhere(t, func(w *world) {
+		u, replica := w.withReplica()
+		replica.fail("gone")
+		time.Sleep(time.Second)
+		w.ok(w.hold(u.lock).Release(w.Context()))
+		replica.recover()
+		time.Sleep(time.Second)
+		w.hold(u.lock)
+		w.check(u.countNamed("wait") == 1, "it has sent %q", u.commands())
+	})
+}
+
+func TestAReplicaThatFailsByItsOwnFaultStallsEachKindOfCallAndFailsNone(t *testing.T) {
+	calls := map[string]func(w *world, u user, guard *Guard) error{
+		"try": func(w *world, u user, _ *Guard) error {
+			_, err := u.Lock(w.key+":other", Options{TTL: time.Second}).TryAcquire(w.Context())
+			return err
+		},
+		"wait": func(w *world, u user, _ *Guard) error {
+			_, err := u.Lock(w.key+":other", Options{TTL: ttl}).Reader().Acquire(w.Context())
+			return err
+		},
+		"resume": func(w *world, u user, guard *Guard) error {
+			_, err := u.lock.Resume(w.Context(), guard.release.token)
+			return err
+		},
+		"ping":       func(w *world, u user, _ *Guard) error { return u.pingAt(w.Context(), w.key+":other") },
+		"extend":     func(w *world, _ user, guard *Guard) error { return guard.Extend(w.Context(), ttl) },
+		"commit":     func(w *world, _ user, guard *Guard) error { return w.sell(guard) },
+		"own client": func(w *world, _ user, guard *Guard) error { return w.shop().sell(w.Context(), guard) },
+	}
+	for name, call := range calls {
+		for _, kind := range []string{"gone", "lagging"} {
+			t.Run(name+"/"+kind, func(t *testing.T) {
+				everywhere(t, func(w *world) {
+					u, replica := w.withReplica()
+					w.pretendThatSentinelsHear(replica, nil)
+					guard := w.hold(u.lock)
+					if w.options.IsClusterMode {
+						// The other key may be at another primary, which must have shown its replica too.
+						w.ok(u.pingAt(w.Context(), w.key+":other"))
+					}
+					replica.fail(kind)
+					w.stalls(func() error { return call(w, u, guard) })
+					w.ok(guard.Err())
+				})
+			})
+		}
+	}
+}
+
+func TestACrowdOfTriesOutlastsTheRestartOfAReplica(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		u, replica := w.withReplica()
+		w.hold(u.lock)
+		replica.fail("gone")
+		errs := make([]error, 500)
+		var callers sync.WaitGroup
+		for i := range errs {
+			callers.Add(1)
+			go func() {
+				defer callers.Done()
+				time.Sleep(time.Duration(i) * 7 * time.Millisecond)
+				key := fmt.Sprintf("{%s:%d}", w.key, i)
+				guard, err := u.Lock(key, Options{TTL: ttl}).TryAcquire(w.Context())
+				if err == nil {
+					err = guard.Data().Commit(w.Context(), func(p redis.Pipeliner) { p.Set(w.Context(), key+":sold", 1, time.Minute) })
+				}
+				errs[i] = err
+			}()
+		}
+		callers.Wait()
+		w.ok(errors.Join(errs...))
+	})
+}
+
+func TestSilentReplicasStopLocksAtOneAddressFor40Seconds(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		u, replica := w.withReplica()
+		w.ok(w.hold(u.lock).Release(w.Context()))
+		replica.fail("silent")
+		began := time.Now()
+		dials := u.countDials()
+
+		_, err := u.lock.TryAcquire(w.Context())
+		w.fails(err, ErrUnavailable)
+		w.mentions(err, "too few acknowledgements from its replicas (0 of 1)")
+		w.check(time.Since(began) < 6*time.Second, "the try has taken %v", time.Since(began))
+		w.check(u.countDials() > dials, "it has not looked where the address leads")
+		w.isFree()
+
+		w.granted(w.wait(w.Context(), u.lock), 42*time.Second-time.Since(began))
+		w.check(time.Since(began) >= 40*time.Second, "the lock was granted after %v", time.Since(began))
+	})
+}
+
+func TestALaggingReplicaCostsNoConnection(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		u, replica := w.withReplica()
+		guard := w.hold(u.lock)
+		replica.fail("lagging")
+		dials := u.countDials()
+		w.stalls(func() error { return guard.Extend(w.Context(), ttl) })
+		w.check(u.countDials() == dials, "it has reconnected")
+	})
+}
+
+// pretendThatSentinelsHear lets each sentinel report that it has just heard from the primary, or not since cutAt.
+func (w *world) pretendThatSentinelsHear(replica *standInReplica, cutAt *atomic.Pointer[time.Time]) {
+	if w.options.MasterName == "" {
+		return
+	}
+	admin := w.admin.(*redis.Client)
+	port := admin.ConfigGet(w.Context(), "port").Val()["port"]
+	answer := func(_ string, c command) any {
+		if c[0] != "sentinel" || c[1] != "master" {
+			return nil
+		}
+		var silence time.Duration
+		if cutAt != nil && cutAt.Load() != nil {
+			silence = time.Since(*cutAt.Load())
+		}
+		return []any{"ip", "127.0.0.1", "port", port, "flags", "master", "last-ok-ping-reply", fmt.Sprint(silence.Milliseconds())}
+	}
+	replica.other.Store(&answer)
+}
+
+func TestAReplicaThatHasHungUpIsKeptWhileTheSentinelsMissThePrimary(t *testing.T) {
+	for _, isNew := range []bool{false, true} {
+		runWorld(t, sentinel(), func(w *world) {
+			u, replica := w.withReplica()
+			var cutAt atomic.Pointer[time.Time]
+			w.pretendThatSentinelsHear(replica, &cutAt)
+			if !isNew {
+				w.ok(w.hold(u.lock).Release(w.Context()))
+			}
+			replica.fail("gone")
+			now := time.Now()
+			cutAt.Store(&now)
+			time.Sleep(2 * time.Second)
+
+			waiter := w.wait(w.Context(), u.lock)
+			time.Sleep(time.Minute)
+			w.check(len(waiter) == 0, "a primary that is cut off has granted the lock")
+			cutAt.Store(nil)
+			w.granted(waiter, 3*time.Second)
+		})
+	}
+}
+
+func TestACommitIsUnknownIfItsReplicaIsGivenUpAtAServerThatLacksIt(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		u, replica := w.withReplica()
+		guard := w.hold(u.lock)
+		replica.fail("gone")
+		s := w.shop()
+		// While the commit is under way, the replica is given up, and a failover loses the receipt.
+		s.set(each(wire.GuardedScript, func(command) verdict {
+			_ = guard.Extend(w.Context(), ttl)
+			return pass
+		}))
+		u.set(func(c command) verdict {
+			if c.calls(wire.TouchReceiptScript) {
+				w.admin.Del(w.Context(), c[3])
+			}
+			return replica.delayWait(c)
+		})
+		err := s.sell(w.Context(), guard)
+		w.fails(err, ErrUnavailable)
+		w.mentions(err, "does not have it")
+	})
+}
+
+func TestAShortHandOverIsConfirmedAfterTheLastReplicaWasGivenUp(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		u, replica := w.withReplica()
+		holder := w.user()
+		holder.apply(WithReplicas(0))
+		guard := w.hold(holder.lock)
+		other := w.hold(u.Lock(w.key+":other", Options{TTL: ttl}))
+		u.primary.ListenFor(w.key)
+		replica.fail("lagging")
+		extended := make(chan error)
+		go func() { extended <- other.Extend(w.Context(), ttl) }()
+		time.Sleep(2900 * time.Millisecond)
+		waiter := w.wait(w.Context(), u.lock)
+		w.ok(<-extended)
+		w.check(!u.lock.needsReplicas(), "the replica still counts")
+
+		w.ok(guard.Release(w.Context()))
+		w.granted(waiter, time.Millisecond)
+		left := w.admin.PTTL(w.Context(), w.key).Val()
+		w.check(left > provisionalTTL, "the holder's key has %v left", left)
+	})
+}
+
+func TestAWaitThatDoesNotWorkIsLeftOutForAMinuteWithOneWarning(t *testing.T) {
+	for _, reply := range []any{"0", wire.Refusal("ERR forbid command")} {
+		everywhere(t, func(w *world) {
+			u, replica := w.withReplica()
+			replica.setAnswerToWait(reply)
+			for range 70 {
+				began := time.Now()
+				guard := w.hold(u.lock)
+				w.ok(w.sell(guard))
+				w.ok(guard.Release(w.Context()))
+				w.check(time.Since(began) < time.Second, "a sale has taken %v", time.Since(began))
+				time.Sleep(time.Second)
+			}
+			w.check(u.countNamed("wait") == 2, "there were %d WAITs", u.countNamed("wait"))
+			w.check(strings.Count(w.logged(), "cannot wait for the server's replicas") == 1, "it has logged %s", w.logged())
+		})
+	}
+}
+
+var deniedWait = wire.Refusal("NOPERM User app has no permissions to run the 'wait' command")
+
+func TestAMissingPermissionForWaitIsAnErrorBeforeTheFirstGrant(t *testing.T) {
+	everywhere(t, func(w *world) {
+		u, replica := w.withReplica()
+		replica.setAnswerToWait(deniedWait)
+		for _, acquire := range []func(context.Context) (*Guard, error){u.lock.TryAcquire, u.lock.Acquire} {
+			_, err := acquire(w.Context())
+			w.fails(err, ErrUnavailable)
+			w.mentions(err, "+wait")
+			w.mentions(err, "replicas=0")
+			w.isFree()
+		}
+	})
+}
+
+func TestAMissingPermissionForWaitIsAWarningAfterTheFirstGrant(t *testing.T) {
+	everywhere(t, func(w *world) {
+		u, replica := w.withReplica()
+		guard := w.hold(u.lock)
+		replica.setAnswerToWait(deniedWait)
+		w.ok(w.sell(guard))
+		time.Sleep(2 * ttl)
+		w.ok(guard.Err())
+		w.mentions(w.logged(), "+wait")
+	})
+}
+
+func TestSlowReplicasCauseOneWarningThatNamesTheSetting(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		u, _ := w.withReplica()
+		u.set(func(c command) verdict {
+			if c[0] == "wait" {
+				time.Sleep(80 * time.Millisecond)
+			}
+			return pass
+		})
+		for range 50 {
+			w.ok(w.hold(u.lock).Release(w.Context()))
+		}
+		w.check(strings.Count(w.logged(), "replicas=N") == 1, "it has logged %s", w.logged())
+		w.check(u.countNamed("wait") == 50, "there were %d WAITs", u.countNamed("wait"))
+	})
+}
