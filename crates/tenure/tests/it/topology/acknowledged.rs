@@ -1,4 +1,5 @@
-//! `?replicas=N`: grants and renewals that count only once replicas have them.
+//! Grants, renewals and commits that count only once replicas have them: by default, and with
+//! `?replicas=N`.
 
 use tenure::{data::cmd, error::AcquireError};
 use tenure_testkit::{Proxy, Server, ServerKind, eventually};
@@ -19,6 +20,65 @@ fn pair(kind: ServerKind) -> (Server, Server, String) {
     eventually(LIMIT, "the replica follows", || raw.cmd(&["WAIT", "1", "100"]).int() == 1);
     let url = format!("{}?replicas=1", primary.url());
     (primary, replica, url)
+}
+
+/// The number of `WAIT`s that a server has run.
+fn waits(server: &Server) -> u64 {
+    let stats = server.cmd(&["INFO", "commandstats"]);
+    let (_, calls) = stats.text().unwrap().split_once("cmdstat_wait:calls=").unwrap();
+    calls.split(',').next().unwrap().parse().unwrap()
+}
+
+#[test]
+fn by_default_the_replica_has_each_grant_and_commit_when_it_is_reported() {
+    with_each_kind(|kind| {
+        let (primary, replica, _) = pair(kind);
+        let before = waits(&primary);
+        let guard = lock(&primary.url(), "k").acquire_within(LIMIT).unwrap();
+        assert_eq!(servers::get(&replica, "k").bytes(), Some(guard.token().as_bytes()));
+        let after_grant = waits(&primary);
+        assert!(after_grant > before, "{kind:?}");
+        guard.data().commit([cmd("INCR", "{k}:sold")]).unwrap();
+        assert_eq!(servers::get(&replica, "{k}:sold").text(), Some("1"));
+        assert!(waits(&primary) > after_grant, "{kind:?}");
+    });
+}
+
+#[test]
+fn zero_replicas_waits_for_none() {
+    let (primary, replica, _) = pair(ServerKind::ALL[0]);
+    let before = waits(&primary);
+    let _frozen = replica.freeze_process();
+    let guard = lock(&format!("{}?replicas=0", primary.url()), "k").try_acquire().unwrap();
+    guard.data().commit([cmd("INCR", "{k}:sold")]).unwrap();
+    assert_eq!(waits(&primary), before);
+}
+
+#[test]
+fn by_default_the_end_of_a_replica_fails_no_call() {
+    let (primary, replica, _) = pair(ServerKind::ALL[0]);
+    let lock = lock(&primary.url(), "k");
+    lock.acquire_within(LIMIT).unwrap().release().unwrap();
+    drop(replica);
+    let guard = lock.try_acquire().unwrap();
+    let before = waits(&primary);
+    guard.data().commit([cmd("INCR", "{k}:sold")]).unwrap();
+    assert_eq!(waits(&primary), before);
+}
+
+#[test]
+fn a_user_that_may_not_wait_is_told_before_its_first_grant() {
+    with_each_kind(|kind| {
+        let (primary, _replica, _) = pair(kind);
+        let working = lock(&primary.url(), "other");
+        working.acquire_within(LIMIT).unwrap().release().unwrap();
+        primary.cmd(&["ACL", "SETUSER", "default", "-wait"]);
+
+        let error = lock(&primary.url(), "k").acquire().unwrap_err().to_string();
+        assert!(error.contains("+wait") && error.contains("replicas=0"), "{error}");
+        servers::eventually_free(&primary, "k");
+        working.acquire_within(LIMIT).unwrap().release().unwrap();
+    });
 }
 
 /// redisson/redisson#4822
