@@ -160,6 +160,26 @@ test("replicas are obeyed as an option, and in a copied address", async (t) => {
   assert.throws(() => new Client(address, { replicas: 2 }), { code: "invalid" });
 });
 
+test("a copied replicas=0 replaces the default, which waits for the replica", async (t) => {
+  const asked = new Redis({ ...placeOf(sentinel), password: partsOf(sentinel).password });
+  t.after(() => asked.disconnect());
+  const [host, port] = await asked.call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", name);
+  const primary = `redis://:${partsOf(sentinel).password ?? ""}@${host}:${port}`;
+  const { username, password } = await addUser(t, primary);
+  const admin = new Redis(primary);
+  t.after(() => admin.disconnect());
+  // A replica counts once it has acknowledged a write.
+  await admin.call("SET", uniqueKey(), "", "EX", 60);
+  await admin.call("WAIT", 1, 0);
+  await admin.call("ACL", "SETUSER", username, "-wait");
+  const lockAt = (query) => {
+    const copied = createClient({ url: `redis://${host}:${port}${query}`, username, password });
+    return fromRedis(t, copied).lock(uniqueKey());
+  };
+  await assert.rejects(lockAt("").tryAcquire(), /\+wait/);
+  await lockAt("?replicas=0").run(() => {});
+});
+
 test("a credentialsProvider beside a user name gives the login", async (t) => {
   const credentials = async () => ({ password: PASSWORD });
   const credentialsProvider = { type: "async-credentials-provider", credentials };

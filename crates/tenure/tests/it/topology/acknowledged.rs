@@ -16,8 +16,10 @@ fn pair(kind: ServerKind) -> (Server, Server, String) {
     let port = primary.port().unwrap().to_string();
     let replica = Server::builder(kind).tcp().args(["--replicaof", "127.0.0.1", &port]).start();
     let mut raw = primary.raw();
-    raw.cmd(&["SET", "mark", ""]);
     eventually(LIMIT, "the replica follows", || raw.cmd(&["WAIT", "1", "100"]).int() == 1);
+    // By default, a replica counts only once it has acknowledged a write.
+    raw.cmd(&["SET", "mark", ""]);
+    eventually(LIMIT, "the replica has a write", || raw.cmd(&["WAIT", "1", "100"]).int() == 1);
     let url = format!("{}?replicas=1", primary.url());
     (primary, replica, url)
 }
@@ -49,7 +51,7 @@ fn zero_replicas_waits_for_none() {
     let (primary, replica, _) = pair(ServerKind::ALL[0]);
     let before = waits(&primary);
     let _frozen = replica.freeze_process();
-    let guard = lock(&format!("{}?replicas=0", primary.url()), "k").try_acquire().unwrap();
+    let guard = lock(&format!("{}?replicas=0", primary.url()), "k").try_acquire().unwrap().unwrap();
     guard.data().commit([cmd("INCR", "{k}:sold")]).unwrap();
     assert_eq!(waits(&primary), before);
 }
@@ -60,7 +62,7 @@ fn by_default_the_end_of_a_replica_fails_no_call() {
     let lock = lock(&primary.url(), "k");
     lock.acquire_within(LIMIT).unwrap().release().unwrap();
     drop(replica);
-    let guard = lock.try_acquire().unwrap();
+    let guard = lock.try_acquire().unwrap().unwrap();
     let before = waits(&primary);
     guard.data().commit([cmd("INCR", "{k}:sold")]).unwrap();
     assert_eq!(waits(&primary), before);
