@@ -6,10 +6,7 @@ import (
 	"encoding"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
-
-	"github.com/redis/go-redis/v9"
 )
 
 // MaxDataSize limits a request and a reply. The server renews no lease while a script copies them.
@@ -72,6 +69,10 @@ func (c *GuardedCall) Freeze() bool {
 
 // IsPassingRefusal reports whether a failover, a restart or another client's script keeps a server from running a call.
 func IsPassingRefusal(err error) bool {
+	// With cluster-allow-reads-when-down, a script starts, and its first write gets an error without a code.
+	if refusalSays(err, "while the cluster is down") {
+		return true
+	}
 	return IsRefusal(err) && IsReadOnly(err) || hasCode(err, "MOVED", "CLUSTERDOWN", "MASTERDOWN", "LOADING", "BUSY")
 }
 
@@ -82,8 +83,4 @@ func PrecedesWrites(err error) bool {
 		return true
 	}
 	return IsPassingRefusal(err) || hasCode(err, "OOM", "NOREPLICAS", "MISCONF")
-}
-
-func hasCode(err error, codes ...string) bool {
-	return slices.ContainsFunc(codes, func(code string) bool { return redis.HasErrorPrefix(err, code+" ") })
 }

@@ -3,6 +3,8 @@ package wire
 import (
 	"errors"
 	"fmt"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/redis/go-redis/v9"
@@ -46,8 +48,43 @@ func IsPermanent(err error) bool {
 			return true
 		}
 	}
-	return IsMisconfigured(err) || adviceAboutScripts(err) != ""
+	return IsMisconfigured(err) || refusalSays(err, unusableInScript...) || adviceAboutScripts(err) != ""
 }
+
+// unusableInScript has parts of the errors for a script's command that the user may not run, or that the server lacks.
+// They have no code of their own. Redis 6 reports a missing permission only in this way.
+var unusableInScript = []string{
+	"The user executing the script",
+	"ACL failure in script",
+	"Unknown Redis command called from",
+	"Unknown command called from",
+}
+
+// refusalSays reports whether err is a refusal whose text contains one of these parts.
+func refusalSays(err error, parts ...string) bool {
+	errorText := refusalText(err)
+	return slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(errorText, part) })
+}
+
+// hasCode reports whether the server has refused a command with one of these codes, even inside a script.
+func hasCode(err error, codes ...string) bool {
+	code, _, _ := strings.Cut(refusalText(err), " ")
+	return slices.Contains(codes, code)
+}
+
+// refusalText returns what the server has said about the command that it has refused, without a generic ERR and without
+// the quoted arguments. It is empty if err is no refusal.
+func refusalText(err error) string {
+	var refusal redis.Error
+	if err == nil || !errors.As(err, &refusal) {
+		return ""
+	}
+	errorText := strings.TrimPrefix(WithoutArguments(refusal).Error(), "ERR ")
+	return errorText[len(placeInScript.FindString(errorText)):]
+}
+
+// placeInScript matches what Redis 6 puts before the error of a script's command.
+var placeInScript = regexp.MustCompile(`^Error running script .*@user_script: \d+: -?`)
 
 // Explained prepares an error for use inside a message: it drops a final full stop, and adds advice to refusals whose
 // own text does not help.
