@@ -179,8 +179,16 @@ func (o ownConnections) send(ctx context.Context, call *wire.GuardedCall) (any, 
 	// Use the lease clock, since it keeps running while the machine is suspended.
 	lastResend := clock.Now().Add(wire.ReceiptTTL / 2)
 	value, err := o.transport.SendData(ctx, call, lastResend)
-	if err != nil && errors.As(err, new(wire.Rejection)) && strings.Contains(err.Error(), "ACL") {
+	if err == nil {
+		return value, nil
+	}
+	isRejected := errors.As(err, new(wire.Rejection))
+	if isRejected && strings.Contains(err.Error(), "ACL") {
 		return nil, fmt.Errorf("%w; Data logs in as the lock's user", err)
+	}
+	var failure *transport.Failure
+	if !isRejected && errors.As(err, &failure) {
+		failure.Server = o.transport.PrimaryOf(call.ColocatedKeys[0])
 	}
 	return value, err
 }

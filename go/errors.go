@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"example.com/tenure/internal/transport"
 	"example.com/tenure/internal/wire"
 )
 
@@ -84,7 +85,7 @@ func (l *Lock) interrupted(ctx context.Context, last error) error {
 		return l.closedError()
 	}
 	if last == nil {
-		last = l.unknown(errUnanswered)
+		last = l.unknownAtPrimary(errUnanswered)
 	}
 	return &interruption{last: last, end: endOf(ctx)}
 }
@@ -117,6 +118,19 @@ func (l *Lock) busyByThisClient(value string) error {
 }
 
 func (l *Lock) unknown(cause error) error { return l.failure("acquiring", ErrUnavailable, cause) }
+
+// unknownAtPrimary is [Lock.unknown] for a cause that concerns the key's primary, and comes from no request.
+func (l *Lock) unknownAtPrimary(cause error) error {
+	return l.unknown(transport.AtServer(l.primaryAddress(), cause))
+}
+
+// primaryAddress returns the address of the key's primary. It is "" on a quorum, and while no primary is known.
+func (l *Lock) primaryAddress() string {
+	if l.client.isQuorum() {
+		return ""
+	}
+	return l.client.primary.PrimaryOf(l.key)
+}
 
 func (l *Lock) closedError() error {
 	return l.failure("acquiring", ErrClosed, errors.New("open a new one"))

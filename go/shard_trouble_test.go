@@ -4,7 +4,9 @@ package tenure
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -75,6 +77,7 @@ func TestACrowdAtASickShardDelaysNoLockAtAnother(t *testing.T) {
 				}
 				_, err := u.lock.TryAcquire(w.Context())
 				w.mentions(err, "undos")
+				w.mentions(err, clusterAddresses[0])
 
 				w.pretend(nil)
 				// The stand-in for a silent server has swallowed commands, so only new connections can recover.
@@ -84,6 +87,38 @@ func TestACrowdAtASickShardDelaysNoLockAtAnother(t *testing.T) {
 				w.check(len(w.entries()) == 0, "the queue keeps %d entries", len(w.entries()))
 				w.ok(guard.Release(w.Context()))
 				w.hold(u.lock)
+			})
+		})
+	}
+}
+
+func TestEachErrorAtASickShardNamesItsServerOnce(t *testing.T) {
+	for name, trouble := range shardTroubles {
+		t.Run(name, func(t *testing.T) {
+			runWorld(t, cluster(), func(w *world) {
+				u := w.user()
+				w.key = w.keyAt(0)
+				guard := w.hold(u.Lock(w.key, Options{TTL: time.Hour}))
+				waiter := w.wait(w.deadline(time.Second/2), u.Lock(w.key, Options{}))
+				namesServer := func(err error) {
+					w.Helper()
+					w.check(errors.Is(err, ErrUnavailable), "got the error %v", err)
+					w.check(strings.Count(err.Error(), clusterAddresses[0]) == 1, "the error is %q", err)
+				}
+
+				trouble(w, u)
+
+				namesServer((<-waiter).err)
+				for _, wait := range []time.Duration{3 * time.Second, time.Second, 3 * time.Second} {
+					_, err := u.Lock(w.keyAt(0), Options{}).Acquire(w.deadline(wait))
+					namesServer(err)
+				}
+				_, err := u.Lock(w.keyAt(0), Options{}).TryAcquire(w.Context())
+				namesServer(err)
+				namesServer(guard.Data().Read(w.deadline(3*time.Second), "GET", "{"+w.key+"}:stock").Err())
+				namesServer(guard.Extend(w.Context(), time.Hour))
+				namesServer(guard.Release(w.Context()))
+				w.pretend(nil)
 			})
 		})
 	}
@@ -136,8 +171,10 @@ func TestFailedUndosFollowTheirSlotToAnotherPrimary(t *testing.T) {
 		}
 		for _, owner := range []string{clusterAddresses[1], "", clusterAddresses[0]} {
 			w.hold(u.Lock(w.keyAt(2), Options{TTL: ttl}))
+			former := u.servers.FlowOf(moving)
 			assign(owner)
 			w.check(refuses(moving) && !refuses(w.keyAt(2)), "the undos have not followed their slot to %q", owner)
+			w.check(former.FailedUndos.Load() == 0, "the undos still count where their slot was before %q", owner)
 		}
 		u.servers.AddFailedUndos(moving, -flow.MaxFailedUndos)
 		w.check(u.servers.FlowOf(moving).FailedUndos.Load() == 0, "undos remain counted")

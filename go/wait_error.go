@@ -74,13 +74,13 @@ func (q *localQueue) waitError(ctx context.Context, limit time.Duration) error {
 // queue has seen the lock held not long ago, and the server has not fallen silent since.
 func (q *localQueue) withoutAnswer(otherwise error) error {
 	if q.lock.client.servers.Backlog(q.lock.key).IsSilent {
-		return q.lock.unknown(errUnanswered)
+		return q.lock.unknownAtPrimary(errUnanswered)
 	}
 	latest := q.latest
 	if errors.Is(latest.err, ErrBusy) && time.Since(latest.at) < maxAge {
 		return latest.err
 	}
-	return q.lock.unknown(otherwise)
+	return q.lock.unknownAtPrimary(otherwise)
 }
 
 // knows reports whether the latest observation is still valid at the given time. An observed outage stays valid until

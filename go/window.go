@@ -21,7 +21,8 @@ func (a *acquisition) attemptInWindow(ctx context.Context) (step, bool) {
 		return step{}, false
 	}
 	if err := control.CheckUndos(); err != nil && !a.mayRemain {
-		return a.afterFailure(ctx, &transport.Failure{Outcome: transport.NotSent, Cause: err}), true
+		failure := &transport.Failure{Outcome: transport.NotSent, Cause: err, Server: a.lock.primaryAddress()}
+		return a.afterFailure(ctx, failure), true
 	}
 	return a.attempt(ctx)
 }

@@ -65,9 +65,9 @@ func (d *directory) route(r *request, isInDoubt bool) {
 	case d.transport.closed.Err() != nil:
 		go r.fail(context.DeadlineExceeded)
 	case r.node != nil:
-		r.node.enqueue(r)
+		r.routeTo(r.node)
 	case d.only != nil:
-		d.only.enqueue(r)
+		r.routeTo(d.only)
 	default:
 		d.routeByView(r, isInDoubt)
 	}
@@ -86,9 +86,10 @@ func (d *directory) routeByView(r *request, isInDoubt bool) {
 	d.view.NoteRequest(now)
 	primary := d.owner(r.body.Key())
 	if primary != nil && !isInDoubt && !d.view.HoldsRequests() {
-		primary.enqueue(r)
+		r.routeTo(primary)
 		return
 	}
+	r.destination.Store(primary)
 	if isInDoubt || primary == nil && !d.view.ExpectsNews() {
 		d.view.Refresh()
 	}
@@ -119,7 +120,7 @@ func (d *directory) redirect(r *request, address string) {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.nodeAt(address).enqueue(r)
+	r.routeTo(d.nodeAt(address))
 }
 
 // refresh makes the driver ask the sentinels or cluster nodes for the primaries soon, as after a failed request.
@@ -169,7 +170,7 @@ func (d *directory) unpark(now time.Time, hasReport bool) (withoutPrimary []*req
 		if !isDue {
 			stillParked = append(stillParked, parked)
 		} else if primary := d.owner(parked.body.Key()); primary != nil {
-			primary.enqueue(parked.request)
+			parked.routeTo(primary)
 		} else {
 			withoutPrimary = append(withoutPrimary, parked.request)
 		}

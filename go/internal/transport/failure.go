@@ -2,6 +2,8 @@ package transport
 
 import (
 	"errors"
+	"fmt"
+	"strings"
 
 	"example.com/tenure/internal/wire"
 )
@@ -25,15 +27,27 @@ const (
 type Failure struct {
 	Outcome Outcome
 	Cause   error
+	// Server is the address of the primary that the request was meant for, or "" if the message need not name one.
+	Server string
 	// late receives the eventual result of a copy that was still unanswered at the time limit. It is nil otherwise.
 	late *lateResult
 }
 
 func (f *Failure) Error() string {
+	cause := AtServer(f.Server, f.Cause).Error()
 	if f.Outcome == NotSent {
-		return "the request was not sent: " + f.Cause.Error()
+		return "the request was not sent: " + cause
 	}
-	return f.Cause.Error()
+	return cause
+}
+
+// AtServer puts a server's address before an error, so that an operator can tell which shard or primary has failed. It
+// returns err itself if that names the address already, or if the address is "".
+func AtServer(address string, err error) error {
+	if strings.Contains(err.Error(), address) {
+		return err
+	}
+	return fmt.Errorf("%s: %w", address, err)
 }
 
 func (f *Failure) Unwrap() error { return f.Cause }
