@@ -83,11 +83,17 @@ func limitWait[G anyGuard](wait time.Duration, acquire func(ctx context.Context,
 		if wait == 0 {
 			return acquire(ctx, false)
 		}
-		ctx, cancel := context.WithTimeout(ctx, wait)
+		ctx, cancel := context.WithTimeoutCause(ctx, wait, waitLimit(wait))
 		defer cancel()
 		return acquire(ctx, true)
 	}
 }
+
+// waitLimit is the cause with which a limited wait ends. It shows the unit, since Go takes a bare number for
+// nanoseconds, and so short a wait looks like an outage.
+type waitLimit time.Duration
+
+func (w waitLimit) Error() string { return "the wait was limited to " + time.Duration(w).String() }
 
 // SplitError separates an error of this lock's [Lock.Run], [Lock.TryRun] or [Lock.RunWithin], which the
 // caller may have wrapped. [errors.Is] alone cannot do that, since the work may return the error of

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 )
@@ -216,5 +217,22 @@ func TestALossBelongsToItsOwnLock(t *testing.T) {
 			w.check(err == ErrLost == (failure == ErrLost), "%v has become %v", failure, err)
 			w.splits(lock, err, ErrLost, failure)
 		}
+	})
+}
+
+func TestAWaitWithoutAUnitIsNamedInItsError(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		u := w.user()
+		u.setLatency(time.Millisecond)
+		work := func(context.Context, *Guard) error { return nil }
+
+		err := u.lock.RunWithin(w.Context(), 5, work)
+		w.fails(err, ErrUnavailable, context.DeadlineExceeded)
+		w.mentions(err, "the wait was limited to 5ns")
+
+		// Here the caller's own deadline ends the wait.
+		err = u.lock.RunWithin(w.deadline(5), time.Hour, work)
+		w.fails(err, ErrUnavailable, context.DeadlineExceeded)
+		w.check(!strings.Contains(err.Error(), "limited to"), "the error is %q", err)
 	})
 }
