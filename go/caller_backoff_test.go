@@ -293,6 +293,38 @@ func TestALockThatIsFoundFreeEndsTheBackoff(t *testing.T) {
 	})
 }
 
+// slowedUserBeforeAProbe is a slowedUser whose next call probes the lock at once, and whose replies now take latency.
+func (w *world) slowedUserBeforeAProbe(latency time.Duration) user {
+	u := w.slowedUser()
+	u.set(nil)
+	u.setLatency(latency)
+	// That is the longest pause between two probes.
+	time.Sleep(5 * time.Second)
+	return u
+}
+
+func TestACallerWithoutTimeForAnAnswerLeavesAFreeLockToTheNext(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		u := w.slowedUserBeforeAProbe(450 * time.Millisecond)
+
+		// The probe finds the lock free when this caller has 150 ms left.
+		_, err := u.lock.Acquire(w.deadline(600 * time.Millisecond))
+		w.mentions(err, "the server is slow, so this call has sent nothing")
+
+		_, err = u.lock.Acquire(w.deadline(600 * time.Millisecond))
+		w.ok(err)
+	})
+}
+
+func TestACallerWithJustEnoughTimeAfterAProbeGetsAFreeLock(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		u := w.slowedUserBeforeAProbe(450 * time.Millisecond)
+		_, err := u.lock.Acquire(w.deadline(901 * time.Millisecond))
+		w.ok(err)
+		w.check(u.countNamed("exists") == 1, "the caller has not waited for a probe")
+	})
+}
+
 func TestAnOutageIsNoSlowServerAndEndsWithinSeconds(t *testing.T) {
 	// Each length ends at another moment of a health check.
 	for _, outage := range []time.Duration{36, 40, 44, 48} {
