@@ -145,8 +145,8 @@ func TestOneOfSimultaneousTriesWins(t *testing.T) {
 		for state, cause := range serverStates {
 			t.Run(fmt.Sprint(servers, " with one ", state), func(t *testing.T) {
 				onQuorum(t, servers, func(w *quorumWorld) {
-					took := w.splitTheVote(3, time.Millisecond, cause)
-					w.check(took < maxLimit, "the tries took %v", took)
+					took, isDecided := w.splitTheVote(3, time.Millisecond, cause)
+					w.check(isDecided && took < maxLimit, "the tries took %v", took)
 				})
 			})
 		}
@@ -155,10 +155,16 @@ func TestOneOfSimultaneousTriesWins(t *testing.T) {
 
 func TestOneOfManyFarTriesWinsBesideAFrozenServer(t *testing.T) {
 	onQuorum(t, 3, func(w *quorumWorld) {
+		// The pauses between rounds are random, and now and then the votes stay split for all eight: in about one contest
+		// of several hundred. Two such contests among five show a fault.
+		lastingSplits := 0
 		for range 5 {
 			w.key += "+"
-			w.splitTheVote(6, 100*time.Millisecond, serverStates["frozen"])
+			if _, isDecided := w.splitTheVote(6, 100*time.Millisecond, serverStates["frozen"]); !isDecided {
+				lastingSplits++
+			}
 		}
+		w.check(lastingSplits <= 1, "%d of five contests have stayed split", lastingSplits)
 	})
 }
 
@@ -178,8 +184,47 @@ func TestBesideAStrayKeyTheThirdServerDecides(t *testing.T) {
 	})
 }
 
-// splitTheVote lets each client be the first at some of the servers.
-func (w *quorumWorld) splitTheVote(clients int, distance time.Duration, atLastServer func(*network)) (took time.Duration) {
+// overtakeUndos makes a try whose first round is split by a stray key at the last server and a late vote of the second.
+// Later rounds reach the servers before the undo of the first, since no undo arrives for undoDelay.
+func (w *quorumWorld) overtakeUndos(undoDelay time.Duration) error {
+	w.ok(w.admins[2].Set(w.Context(), w.key, "theirs", time.Hour).Err())
+	u := w.connectedUser()
+	undosArrive := time.Now().Add(undoDelay)
+	defer func() { time.Sleep(time.Until(undosArrive)) }()
+	slowUndos := each(wire.ReleaseScript, func(command) verdict {
+		time.Sleep(time.Until(undosArrive))
+		return pass
+	})
+	// The first round waits for 2 ms, so this vote comes between the rounds.
+	lateVote := first(wire.CheckedAcquire, heldUpFor(2*time.Millisecond+time.Nanosecond))
+	u.to[0].set(slowUndos)
+	u.to[1].set(func(c command) verdict {
+		lateVote(c)
+		return slowUndos(c)
+	})
+	_, err := u.lock.TryAcquire(w.Context())
+	return err
+}
+
+func TestATryTakesTheKeysOfItsEarlierRoundsForNoHolders(t *testing.T) {
+	// The longer delay exceeds the age at which a rival's key counts as a holder's.
+	for _, undoDelay := range []time.Duration{20 * time.Millisecond, 700 * time.Millisecond} {
+		t.Run(undoDelay.String(), func(t *testing.T) {
+			onQuorum(t, 3, func(w *quorumWorld) { w.ok(w.overtakeUndos(undoDelay)) })
+		})
+	}
+}
+
+func TestATryThatOnlyItsOwnKeysKeepOutEndsAsUnknown(t *testing.T) {
+	onQuorum(t, 3, func(w *quorumWorld) { w.fails(w.overtakeUndos(10*time.Second), ErrUnavailable) })
+}
+
+// promisedRounds is for how many rounds a try goes on while the votes are split, even beyond its time limit.
+const promisedRounds = 8
+
+// splitTheVote lets each client be the first at some of the servers. It reports whether one try has won, and all others
+// were told busy. A try may end otherwise only after its time limit and promisedRounds.
+func (w *quorumWorld) splitTheVote(clients int, distance time.Duration, atLastServer func(*network)) (took time.Duration, isDecided bool) {
 	var users []quorumUser
 	for i := range clients {
 		u := w.connectedUser()
@@ -193,19 +238,27 @@ func (w *quorumWorld) splitTheVote(clients int, distance time.Duration, atLastSe
 		atLastServer(u.to[len(u.to)-1])
 	}
 	began := time.Now()
-	winners := 0
-	for _, err := range concurrently(len(users), func(i int) error {
+	rounds := make([]int, clients)
+	spans := make([]time.Duration, clients)
+	var winners, undecided int
+	for i, err := range concurrently(clients, func(i int) error {
+		before := users[i].to[0].count(wire.CheckedAcquire)
 		_, err := users[i].lock.TryAcquire(w.Context())
+		rounds[i] = users[i].to[0].count(wire.CheckedAcquire) - before
+		spans[i] = time.Since(began)
 		return err
 	}) {
-		if err == nil {
+		switch {
+		case err == nil:
 			winners++
-		} else {
+		case errors.Is(err, ErrUnavailable) && rounds[i] >= promisedRounds && spans[i] >= maxLimit:
+			undecided++
+		default:
 			w.fails(err, ErrBusy)
 		}
 	}
-	w.check(winners == 1, "%d have won", winners)
-	return time.Since(began)
+	w.check(winners == 1 || undecided == clients, "%d have won", winners)
+	return time.Since(began), undecided == 0
 }
 
 func TestAnEmptyRestartBesideAMissedGrantGivesNoSecondHolder(t *testing.T) {

@@ -179,7 +179,7 @@ func (r *round) isSplit() bool {
 	keys := map[string]int{}
 	for _, refusal := range r.refusals {
 		keys[refusal.Holder]++
-		if keys[refusal.Holder] >= r.needed {
+		if keys[refusal.Holder] >= r.needed && !r.isByEarlierRound(refusal) {
 			return false
 		}
 	}

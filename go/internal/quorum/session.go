@@ -3,6 +3,7 @@ package quorum
 import (
 	"context"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"example.com/tenure/internal/transport"
@@ -20,6 +21,9 @@ type session struct {
 	largestSeen int64
 	// rivals has, for each server, the value at the key that last refused an attempt, and since when it has been seen.
 	rivals map[int]rival
+	// undone has the lock tokens of the current attempt's earlier rounds. Undos take other connections than votes, so a
+	// later round may still meet their keys.
+	undone []string
 }
 
 type rival struct {
@@ -53,6 +57,7 @@ func (s *session) acquire(ctx context.Context, request wire.Acquire, limit time.
 		// Undo the previous claim, which is still held if the caller has rejected a grant that came too late.
 		s.claim.undo()
 	}
+	s.undone = nil
 	began := now()
 	var window time.Duration
 	for rounds := 1; ; rounds++ {
@@ -69,8 +74,9 @@ func (s *session) acquire(ctx context.Context, request wire.Acquire, limit time.
 			return transport.Result{}, transport.ErrLeft
 		}
 		// Retry a split vote only while a refusing key is new. A rival undoes a failed attempt within a few round
-		// trips, so an older key belongs to a holder or a dead client.
-		isFinal := !r.isSplit() || r.rivalsAge() > min(max(longestTrip, 4*(now()-r.sent)), limit)
+		// trips, so an older key belongs to a holder or a dead client, unless it is this attempt's own.
+		areRivalsOld := r.rivalsAge() > min(max(longestTrip, 4*(now()-r.sent)), limit)
+		isFinal := !r.isSplit() || areRivalsOld && !slices.ContainsFunc(r.refusals, s.isByEarlierRound)
 		if isFinal && r.attempt.Outcome == vote.Taken {
 			return r.refused()
 		}
@@ -78,6 +84,7 @@ func (s *session) acquire(ctx context.Context, request wire.Acquire, limit time.
 			return transport.Result{}, r.undecided()
 		}
 		s.answers.Add(1)
+		s.undone = append(s.undone, s.claim.terms.Token)
 		window = min(2*max(window, now()-r.sent, minGrace), limit/2)
 		select {
 		case <-time.After(rand.N(window)):
@@ -87,6 +94,11 @@ func (s *session) acquire(ctx context.Context, request wire.Acquire, limit time.
 			return transport.Result{}, transport.ErrLeft
 		}
 	}
+}
+
+// isByEarlierRound reports whether the key that refuses a round is the attempt's own, whose undo is under way.
+func (s *session) isByEarlierRound(refusal reply) bool {
+	return slices.Contains(s.undone, refusal.Holder)
 }
 
 // minRounds is how many rounds are tried after split votes, even beyond the time limit. With distant servers, only a
