@@ -282,6 +282,21 @@ func TestNoAcquisitionBeginsWhileTooManyUndosFail(t *testing.T) {
 	})
 }
 
+func TestAQueuedWaiterGetsTheLockWhileTooManyUndosFail(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		guard := w.hold(w.user().lock)
+		// This waiter must send a request to take the lock.
+		u := w.userWith(w.options, Options{TTL: ttl, ConfirmHandOver: true})
+		waiter := w.wait(w.Context(), u.lock)
+		w.check(len(w.entries()) == 1, "the queue has %q", w.entries())
+
+		u.servers.AddFailedUndos(w.key, flow.MaxFailedUndos)
+		w.ok(guard.Release(w.Context()))
+
+		w.granted(waiter, 0)
+	})
+}
+
 func TestARefusedReleaseIsRepeated(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		login := w.account("+@all ~* &*")

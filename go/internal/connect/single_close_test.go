@@ -30,3 +30,11 @@ func TestHooksSeeATCPConnectionAsItIs(t *testing.T) {
 		t.Error("the connection is wrapped")
 	}
 }
+
+func TestTheLingerTimeReachesAConnectionThatClosesOnce(t *testing.T) {
+	socket := &lingering{}
+	setLinger(closingOnce(socket), deliverUnsent)
+	if len(socket.seconds) != 1 {
+		t.Errorf("the linger times are %v, want one", socket.seconds)
+	}
+}
