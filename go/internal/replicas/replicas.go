@@ -113,18 +113,20 @@ func (s *State) RecordLook(sent clock.Instant, listing wire.Listing, witness fun
 	if !listing.IsPrimary || sent < s.pauseEnds {
 		return
 	}
-	// A client that was idle for long knows no more than a new one.
-	isNew := s.lookedAt == 0 || sent >= s.lookedAt.Add(longestElection)
+	isNew := s.lookedAt == 0
+	gap := time.Duration(sent - s.lookedAt)
 	offset := min(s.offset, listing.Offset)
 	s.lookedAt = sent
 	s.offset = listing.Offset
 	maps.DeleteFunc(s.heldOff, func(_ Name, until clock.Instant) bool { return sent >= until })
-	// Begin only once a replica has caught up, or each write would wait for its backlog.
-	hasCaughtUp := func(f wire.Follower) bool { return isHeardReplica(f) && f.Offset >= offset }
-	if isNew || len(s.counted) > 0 || slices.ContainsFunc(listing.Followers, hasCaughtUp) {
+	// Begin only once a replica has caught up, or each write would wait for its backlog. A client that was idle for
+	// long knows no more than a new one.
+	hasCaughtUp := slices.ContainsFunc(listing.Followers, func(f wire.Follower) bool { return !f.IsTool() && f.Offset >= offset })
+	if hasCaughtUp || len(s.counted) > 0 || gap >= longestElection {
 		s.countNew(listing)
 	}
-	if isNew && !s.counts(Name{}) && witness().suspectsPrimary() {
+	// While the client was not looking, a replica may have come, and left to be promoted.
+	if (isNew || gap > patience) && !s.counts(Name{}) && witness().suspectsPrimary() {
 		s.counted = append(s.counted, counted{})
 	}
 }

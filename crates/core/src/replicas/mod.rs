@@ -146,19 +146,17 @@ impl Replicas {
         }
         let last_look = self.last_look.replace((sent, listing.offset));
         self.held_off.retain(|(_, until)| sent < *until);
-        // A client that was idle for long knows no more than a new one.
-        let earlier_offset = last_look.filter(|(at, _)| sent.since(*at) < LONGEST_ELECTION);
-        if let Some((_, earlier_offset)) = earlier_offset {
-            // Begin only once a replica has caught up, or each write would wait for its backlog.
-            let offset = earlier_offset.min(listing.offset);
-            let has_caught_up = |it: &Follower<'_>| it.is_heard() && it.has_reached(offset);
-            if !self.counted.is_empty() || listing.replicas().any(has_caught_up) {
-                self.count_new(listing);
-            }
-            return;
+        let gap = last_look.map_or(Duration::MAX, |(at, _)| sent.since(at));
+        let offset = last_look.map_or(0, |(_, offset)| offset.min(listing.offset));
+        // Begin only once a replica has caught up, or each write would wait for its backlog. A
+        // client that was idle for long knows no more than a new one.
+        let has_caught_up = listing.replicas().any(|it| it.has_reached(offset));
+        if has_caught_up || !self.counted.is_empty() || gap >= LONGEST_ELECTION {
+            self.count_new(listing);
         }
-        self.count_new(listing);
-        if self.counted().all(|name| *name != Name::default()) && witness().suspects_primary() {
+        // While the client was not looking, a replica may have come, and left to be promoted.
+        let counts_unseen = self.counted().any(|name| *name == Name::default());
+        if gap > PATIENCE && !counts_unseen && witness().suspects_primary() {
             self.counted.push(Counted { name: Name::default(), failing_since: None });
         }
     }
