@@ -25,3 +25,11 @@ impl Clock {
         self.0.set(self.now().max(at));
     }
 }
+
+pub(crate) const SECOND: Nanos = 1_000_000_000;
+
+/// When a server last did what it does each second, such as a ping. That is half a second out of
+/// step with the wall clock, so that whole seconds are rounded both ways.
+pub(crate) const fn last_beat(now: Nanos) -> Nanos {
+    now.saturating_sub((now + SECOND / 2) % SECOND)
+}

@@ -66,9 +66,21 @@ impl Datacenter {
 
     /// Whether a server runs, and has contact with other servers.
     pub(crate) fn is_in_contact(&self, id: ServerId) -> bool {
-        let server = &self.servers[id];
-        let is_unplugged = self.network.borrow().is_unplugged(Peer::Server(id));
-        server.is_up && !server.is_frozen && !server.settings.is_isolated && !is_unplugged
+        self.servers[id].settings.island.is_none() && self.are_in_contact(id, id)
+    }
+
+    /// Whether two servers run, and reach each other.
+    pub(crate) fn are_in_contact(&self, one: ServerId, other: ServerId) -> bool {
+        let runs = |id: ServerId| self.servers[id].is_up && !self.servers[id].is_frozen;
+        runs(one) && runs(other) && self.has_path(one, other)
+    }
+
+    /// Whether packets pass between the hosts of two servers.
+    fn has_path(&self, one: ServerId, other: ServerId) -> bool {
+        let is_unplugged = |id| self.network.borrow().is_unplugged(Peer::Server(id));
+        self.servers[one].settings.island == self.servers[other].settings.island
+            && !is_unplugged(one)
+            && !is_unplugged(other)
     }
 
     /// Hands over the packets that have arrived on a connection.
@@ -95,6 +107,7 @@ impl Datacenter {
         for id in 0..self.servers.len() {
             self.spread_map(id);
             self.inform_sentinel(id);
+            self.watch_replicas(id);
         }
         for group in 0..self.groups.len() {
             self.reconfigure(group);

@@ -15,6 +15,8 @@ pub(crate) struct GroupState {
     /// The result of the last failover. A sentinel with a lower epoch takes it after its lag.
     pub(crate) newest: Opinion,
     pub(crate) changed_at: Nanos,
+    /// The sentinel that leads a failover, and the replica that it has promoted but not announced.
+    pub(crate) promotion: Option<(ServerId, ServerId)>,
     pub(crate) sentinels: Vec<ServerId>,
     /// The primary and its replicas.
     pub(crate) servers: Vec<ServerId>,
@@ -31,10 +33,11 @@ impl Datacenter {
         let is_behind = node.opinion.epoch < group.newest.epoch;
         let mut peers = Vec::new();
         for other in group.sentinels.iter().filter(|other| **other != id) {
-            let is_up = is_in_contact && self.is_in_contact(*other);
+            let is_up = self.are_in_contact(id, *other);
             let address = self.servers[*other].address.clone();
             peers.push(OtherSentinel { id: *other, address, is_in_contact: is_up });
         }
+        let is_leading = group.promotion.is_some_and(|(leader, _)| leader == id);
         let mut primary = node.opinion.primary;
         if is_in_contact
             && is_behind
@@ -43,13 +46,15 @@ impl Datacenter {
             primary = group.newest.primary;
             self.servers[id].switch_to(group.newest.clone());
         }
-        let sees_down = !is_in_contact || !self.is_in_contact(primary);
+        let sees_down = !self.are_in_contact(id, primary);
+        let now = self.now();
         let run_id = self.servers[primary].run_id.clone();
         if let Some(node) = &mut self.servers[id].sentinel {
             if !sees_down {
                 node.primary_run_id = run_id;
             }
-            node.sees_down = sees_down;
+            node.missed_since = sees_down.then(|| node.missed_since.unwrap_or(now));
+            node.is_leading = is_leading;
             node.peers = peers;
         }
     }
@@ -61,7 +66,8 @@ impl Datacenter {
         for index in 0..self.groups[group].servers.len() {
             let id = self.groups[group].servers[index];
             let follows = self.servers[id].replication.primary;
-            if id == primary || follows == Some(primary) || !self.is_in_contact(id) {
+            let is_promoted = self.groups[group].promotion.is_some_and(|(_, it)| it == id);
+            if id == primary || is_promoted || follows == Some(primary) || !self.is_in_contact(id) {
                 continue;
             }
             if follows.is_some() || self.is_due(self.groups[group].changed_at + DEMOTION_DELAY) {

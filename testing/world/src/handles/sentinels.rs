@@ -29,6 +29,7 @@ impl World {
         let state = GroupState {
             newest: opinion(&primary, 0),
             changed_at: 0,
+            promotion: None,
             sentinels: Vec::new(),
             servers: vec![primary.id],
         };
@@ -96,7 +97,8 @@ impl SentinelGroup {
                 group: self.index,
                 opinion: group.newest.clone(),
                 former: None,
-                sees_down: false,
+                missed_since: None,
+                is_leading: false,
                 primary_run_id: String::new(),
                 peers: Vec::new(),
             });
@@ -110,19 +112,41 @@ impl SentinelGroup {
         self.world.administer(|it| it.groups[self.index].sentinels.retain(|id| *id != sentinel.id));
     }
 
+    /// Lets the sentinels leave out `last-ok-ping-reply`, as a service that imitates them may.
+    pub fn hide_pings(&self) {
+        for sentinel in self.sentinels() {
+            sentinel.configure("hides its pings", |it| it.hides_pings = true);
+        }
+    }
+
+    /// The first half of [`SentinelGroup::fail_over_to`]: the replica is a primary, but all
+    /// sentinels still name the former one. With real sentinels, that lasts for about a second.
+    pub fn begin_failover_to(&self, replica: &Server) {
+        replica.administer("is promoted by the sentinels", |datacenter| {
+            if datacenter.groups[self.index].promotion.is_some() {
+                return;
+            }
+            datacenter.set_primary(replica.id, None);
+            datacenter.servers[replica.id].hang_up_all();
+            let mut sentinels = datacenter.groups[self.index].sentinels.iter().copied();
+            let leader = sentinels.find(|id| datacenter.is_in_contact(*id));
+            let leader = leader.expect("a sentinel that can lead");
+            datacenter.groups[self.index].promotion = Some((leader, replica.id));
+        });
+    }
+
     /// The first sentinel that has contact with the others promotes a replica, with the writes
     /// that it has. A former primary that is alive takes writes for ten more seconds.
     pub fn fail_over_to(&self, replica: &Server) {
+        self.begin_failover_to(replica);
         let now = self.world.clock.now();
         let former = self.primary().state().address.clone();
         let mut newest = opinion(replica, 0);
-        replica.administer("is promoted by the sentinels", |datacenter| {
-            datacenter.set_primary(replica.id, None);
-            datacenter.servers[replica.id].hang_up_all();
-            let group = &datacenter.groups[self.index];
+        replica.administer("is announced by the sentinels", |datacenter| {
+            let group = &mut datacenter.groups[self.index];
             newest.epoch = group.newest.epoch + 1;
-            let leader = group.sentinels.iter().copied().find(|id| datacenter.is_in_contact(*id));
-            let leader = &mut datacenter.servers[leader.expect("a sentinel that can lead")];
+            let (leader, _) = group.promotion.take().expect("a failover that has begun");
+            let leader = &mut datacenter.servers[leader];
             leader.switch_to(newest.clone());
             leader.sentinel.as_mut().expect("a sentinel").former =
                 Some((former, now + 1_000_000_000));

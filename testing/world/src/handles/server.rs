@@ -195,6 +195,15 @@ impl Server {
         replica
     }
 
+    /// Starts a migration tool. It follows this server as a replica does, but is listed with port 0.
+    #[must_use]
+    pub fn add_migration_tool(&self) -> Self {
+        let tool = Self::add(&self.world, "tool", 6379);
+        tool.configure("is a migration tool", |it| it.is_tool = true);
+        tool.replicate(self);
+        tool
+    }
+
     /// `REPLICAOF`: it gives up its data for that of the primary.
     pub fn replicate(&self, primary: &Self) {
         self.world.administer(|it| it.set_primary(self.id, Some(primary.id)));
@@ -241,12 +250,26 @@ impl Server {
 
     /// Cuts it off from other servers. Clients still reach it, and it keeps its view.
     pub fn isolate(&self) {
-        self.configure("is cut off from its peers", |it| it.is_isolated = true);
+        self.configure("is cut off from its peers", |it| it.island = Some(self.id));
+    }
+
+    /// Cuts it off from all servers but this isolated one, and those that are cut off with it.
+    pub fn isolate_with(&self, other: &Self) {
+        let words = format!("is cut off together with {}", other.name());
+        self.configure(&words, |it| it.island = Some(other.id));
+    }
+
+    /// Ends the connections of its replicas, as `CLIENT KILL TYPE replica` does. Those that reach
+    /// it connect again at once.
+    pub fn kill_replica_links(&self) {
+        self.administer("ends the connections of its replicas", |datacenter| {
+            datacenter.servers[self.id].replication.replicas.clear();
+        });
     }
 
     /// Ends its isolation.
     pub fn rejoin(&self) {
-        self.configure("reaches its peers again", |it| it.is_isolated = false);
+        self.configure("reaches its peers again", |it| it.island = None);
     }
 }
 

@@ -53,8 +53,12 @@ impl Redis {
             let role = if replication.primary.is_some() { "slave" } else { "master" };
             lines.push(format!("role:{role}"));
             lines.push(format!("connected_slaves:{}", replication.replicas.len()));
+            for (index, replica) in replication.replicas.values().enumerate() {
+                lines.push(format!("slave{index}:{}", replica.describe(self.now())));
+            }
             lines.push(format!("master_replid:{}", replication.id));
             lines.push(format!("master_replid2:{:0>40}", replication.former_id));
+            lines.push(format!("master_repl_offset:{}", replication.offset));
         }
         Value::bulk(lines.join("\r\n") + "\r\n")
     }

@@ -78,6 +78,8 @@ pub(crate) struct Settings {
     pub(crate) is_writable_replica: bool,
     /// It calls itself standalone, although it is a node of a cluster.
     pub(crate) hides_cluster: bool,
+    /// As a sentinel, it does not say when its primary has last answered a ping.
+    pub(crate) hides_pings: bool,
     pub(crate) trouble: Option<Trouble>,
     /// If it has a policy that evicts: the percentage of its memory in use, and its evicted keys.
     pub(crate) eviction: Option<(u64, u64)>,
@@ -85,8 +87,10 @@ pub(crate) struct Settings {
     pub(crate) corruptor: Option<Corruptor>,
     /// How long the writes of its primary, and news of its peers, take to reach it.
     pub(crate) lag: Nanos,
-    /// It has no contact with other servers, though clients reach it.
-    pub(crate) is_isolated: bool,
+    /// If set, it has contact only with the servers that have the same value. Clients reach it.
+    pub(crate) island: Option<ServerId>,
+    /// It is a migration tool, which follows a primary without announcing a port.
+    pub(crate) is_tool: bool,
     /// How long a command takes for each of its keys.
     pub(crate) cost: Nanos,
     pub(crate) speed: Speed,

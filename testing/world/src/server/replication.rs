@@ -7,7 +7,10 @@ use super::{
     arguments::Outcome,
     keyspace::{Changed, Databases, Db, Entry},
 };
-use crate::{network::ConnectionId, time::Nanos};
+use crate::{
+    network::{Address, ConnectionId},
+    time::{Nanos, SECOND, last_beat},
+};
 
 #[derive(Debug, Default)]
 pub(crate) struct Replication {
@@ -31,6 +34,25 @@ pub(crate) struct Replication {
 pub(crate) struct Replica {
     pub(crate) pending: VecDeque<Transaction>,
     pub(crate) acknowledged: u64,
+    /// When it last acknowledged a write.
+    pub(crate) acknowledged_at: Nanos,
+    /// Since when nothing passes between the two.
+    pub(crate) silent_since: Option<Nanos>,
+    /// It has closed its end of the connection, but the primary could not be told.
+    pub(crate) has_left: bool,
+    /// The address that it has announced.
+    address: Address,
+}
+
+impl Replica {
+    /// Its fields in the reply to `INFO`. An idle replica acknowledges each second, and Redis
+    /// subtracts whole seconds, so the `lag` of a healthy one is 0 or 1.
+    pub(super) fn describe(&self, now: Nanos) -> String {
+        let heard_at = last_beat(self.silent_since.unwrap_or(now)).max(self.acknowledged_at);
+        let lag = now / SECOND - heard_at / SECOND;
+        let Address { host, port } = &self.address;
+        format!("ip={host},port={port},state=online,offset={},lag={lag}", self.acknowledged)
+    }
 }
 
 /// The writes of one command or script, which a replica applies together.
@@ -88,12 +110,21 @@ impl Redis {
     }
 
     /// Begins to send its writes to a replica. Returns what that one loads first.
-    pub(crate) fn attach(&mut self, replica: ServerId) -> (String, Databases) {
+    pub(crate) fn attach(&mut self, replica: ServerId, address: Address) -> (String, Databases) {
         if !std::mem::replace(&mut self.replication.has_backlog, true) {
             self.replication.id = self.new_id();
             self.replication.former_id.clear();
         }
-        let state = Replica { pending: VecDeque::new(), acknowledged: self.replication.offset };
+        // A primary pings its replicas through the stream, so even an idle one has an offset.
+        self.replication.offset = self.replication.offset.max(1);
+        let state = Replica {
+            pending: VecDeque::new(),
+            acknowledged: self.replication.offset,
+            acknowledged_at: self.now(),
+            silent_since: None,
+            has_left: false,
+            address,
+        };
         self.replication.replicas.insert(replica, state);
         (self.replication.id.clone(), self.keyspace.snapshot())
     }

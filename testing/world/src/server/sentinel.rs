@@ -4,7 +4,10 @@ use super::{
     Redis, ServerId, Value,
     arguments::{Outcome, SYNTAX},
 };
-use crate::{network::Address, time::Nanos};
+use crate::{
+    network::Address,
+    time::{Nanos, last_beat},
+};
 
 /// The name under which sentinels monitor their primary.
 pub(crate) const MASTER_NAME: &str = "locks";
@@ -24,8 +27,10 @@ pub(crate) struct SentinelNode {
     pub(crate) opinion: Opinion,
     /// The sentinel that leads a failover shows the old address in `SENTINEL MASTER` until then.
     pub(crate) former: Option<(Address, Nanos)>,
-    /// Whether it has no contact with its primary.
-    pub(crate) sees_down: bool,
+    /// Since when it has no contact with its primary.
+    pub(crate) missed_since: Option<Nanos>,
+    /// Whether it leads a failover that it has not announced yet.
+    pub(crate) is_leading: bool,
     /// The run id that its primary had at their last contact.
     pub(crate) primary_run_id: String,
     pub(crate) peers: Vec<OtherSentinel>,
@@ -63,11 +68,18 @@ impl Redis {
             "sentinel|get-master-addr-by-name" => Ok(Value::Nil),
             _ if !is_known => Err("ERR No such master with that name".to_owned()),
             "sentinel|master" => {
-                let shown = match &node.former {
-                    Some((former, until)) if self.now() < *until => former,
-                    _ => address,
-                };
-                let mut fields = instance(shown, &node.primary_run_id, "master", !node.sees_down);
+                let now = self.now();
+                let former = node.former.as_ref().filter(|(_, until)| now < *until);
+                let shown = former.map_or(address, |(former, _)| former);
+                let is_leading = node.is_leading || former.is_some();
+                let role = if is_leading { "master,failover_in_progress" } else { "master" };
+                let is_up = node.missed_since.is_none();
+                let mut fields = instance(shown, &node.primary_run_id, role, is_up);
+                if !self.settings.hides_pings {
+                    let silence_ms =
+                        (now - last_beat(node.missed_since.unwrap_or(now))) / 1_000_000;
+                    fields.push(("last-ok-ping-reply", Value::bulk(silence_ms.to_string())));
+                }
                 fields.push(("config-epoch", Value::bulk(epoch.to_string())));
                 fields.push(("num-other-sentinels", Value::bulk(node.peers.len().to_string())));
                 Ok(Value::Map(fields))
