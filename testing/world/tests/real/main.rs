@@ -14,6 +14,7 @@ mod cluster;
 mod data;
 mod errors;
 mod frame;
+mod listings;
 mod proxy;
 mod pushes;
 mod replicas;
