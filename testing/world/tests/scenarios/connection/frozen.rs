@@ -110,7 +110,13 @@ fn a_try_is_repeated_only_once() {
         let (_alice, lock) = warm(world, at);
         world.advance(secs(3));
         server.take_received();
-        server.intercept(|it| it.runs("acquire").then_some(Instead::HangUp));
+        // An answer to the look ahead of the try would show that the connection was alive.
+        server.intercept(|it| {
+            if it.command == "info" && it.mentions("replication") {
+                return Some(Instead::Nothing);
+            }
+            it.runs("acquire").then_some(Instead::HangUp)
+        });
 
         assert_eq!(kind_of(world.finish(lock.try_acquire())), NodeErrorKind::Disconnected);
 

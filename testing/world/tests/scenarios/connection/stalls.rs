@@ -107,7 +107,7 @@ fn a_hung_connection_ends_under_steady_calls_whose_errors_state_their_time() {
         if it.command == "ping" {
             return Some(Instead::HangUp);
         }
-        (it.connection == 0 && it.is_script()).then_some(Instead::Nothing)
+        (it.connection == 0 && (it.is_script() || it.command == "info")).then_some(Instead::Nothing)
     });
     let try_at = |nth: u32| {
         let lock = alice.lock(format!("k{nth}")).ttl(LONG);

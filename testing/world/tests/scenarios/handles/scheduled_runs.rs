@@ -352,7 +352,10 @@ fn an_idle_job_sends_one_request_a_minute_and_ends_with_its_client() {
     drop(server.take_received());
 
     world.advance(10 * MINUTE);
-    assert_eq!(server.take_received().len(), 10);
+    // Each request takes a look at the replicas along.
+    let (looks, requests): (Vec<_>, Vec<_>) =
+        server.take_received().into_iter().partition(|it| it.command == "info");
+    assert_eq!((requests.len(), looks.len()), (10, 10));
 
     world.finish(alice.shutdown()).unwrap();
     world.within(ms(1), "the loop has ended", || idle.is_finished());

@@ -130,19 +130,21 @@ fn assert_unknown(outcome: Result<(), GuardError>, cause: &str) {
 }
 
 #[test]
-fn a_commit_waits_for_the_replicas_only_if_the_address_asks_for_them() {
+fn a_commit_waits_for_the_replicas_unless_the_address_says_otherwise() {
     let world = World::new();
     let server = shop(&world);
     let replica = server.add_replica();
     replica.set_lag(ms(100));
-    for (setting, left, at_replica) in [("?replicas=1", 9, "9"), ("", 8, "9")] {
+    for (setting, left, at_replica) in
+        [("", 9, "9"), ("?replicas=1", 8, "8"), ("?replicas=0", 7, "8")]
+    {
         let alice = world.client("alice", &(server.url() + setting));
         let guard = hold(&world, &alice.lock("k").ttl(LONG));
         let call = setting_stock(&world, &guard.lease(), left);
         let reply = ask(&world, &server, &call).unwrap();
         let scripts = server.scripts();
         world.finish(call.committed(&reply)).unwrap();
-        assert_eq!(server.scripts() - scripts, usize::from(!setting.is_empty()));
+        assert_eq!(server.scripts() - scripts, usize::from(setting != "?replicas=0"));
         assert_eq!(replica.get("{k}:stock").unwrap(), at_replica);
         world.finish(guard.release()).unwrap();
     }

@@ -9,7 +9,16 @@ use crate::{LONG, ms, secs};
 
 /// A client that hears of a failover half a second late.
 fn uninformed(world: &World, name: &str, group: &SentinelGroup) -> Client {
-    let client = connected(world, name, &group.url());
+    uninformed_with(world, name, group, "")
+}
+
+/// Like [`uninformed`], but the old primary also grants it locks, since it waits for no replica.
+fn careless(world: &World, name: &str, group: &SentinelGroup) -> Client {
+    uninformed_with(world, name, group, "&replicas=0")
+}
+
+fn uninformed_with(world: &World, name: &str, group: &SentinelGroup, setting: &str) -> Client {
+    let client = connected(world, name, &(group.url() + setting));
     for sentinel in group.sentinels() {
         client.route_to(&sentinel).delay(ms(500));
     }
@@ -119,7 +128,7 @@ fn a_repeated_release_takes_the_lock_from_no_later_holder() {
 fn a_busy_lock_is_used_again_soon_after_a_planned_failover() {
     let world = World::new();
     let group = world.sentinel_group(1);
-    let alice = uninformed(&world, "alice", &group);
+    let alice = careless(&world, "alice", &group);
     let lock = alice.lock("k").ttl(LONG);
     let first = hold(&world, &lock);
 
@@ -140,7 +149,7 @@ fn waiters_go_on_after_a_failover_has_lost_a_release_and_the_next_grant() {
     let world = World::new();
     let group = world.sentinel_group(1);
     let alice = uninformed(&world, "alice", &group);
-    let bob = uninformed(&world, "bob", &group);
+    let bob = careless(&world, "bob", &group);
     let carol = world.client("carol", &group.url());
     let first = hold(&world, &alice.rw_lock("k").read().ttl(LONG));
 

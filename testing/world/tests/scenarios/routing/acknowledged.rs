@@ -48,7 +48,7 @@ fn no_way_to_a_lease_avoids_the_replicas() {
     let world = World::new();
     let (primary, replica, url) = pair(&world);
     let alice = world.client("alice", &url);
-    let bob = world.client("bob", &primary.url());
+    let bob = world.client("bob", &(primary.url() + "?replicas=0"));
     let token = hold(&world, &bob, "k", LONG).detach();
 
     replica.freeze();
@@ -109,7 +109,7 @@ fn a_replaced_primary_grants_nothing_to_a_client_that_asks_for_all_replicas() {
     let group = world.sentinel_group(2);
     let old = group.primary();
     let alice = world.client("alice", &format!("{}?replicas=2", old.url()));
-    let bob = world.client("bob", &old.url());
+    let bob = world.client("bob", &(old.url() + "?replicas=0"));
 
     group.fail_over_to(&group.replicas().remove(0));
 

@@ -17,7 +17,7 @@ const MOMENTS: [Duration; 5] = [ms(0), ms(100), ms(300), ms(1_100), ms(1_400)];
 
 /// The address of a server for a client that waits for so many replicas.
 fn url_with(server: &Server, replicas: usize) -> String {
-    if replicas == 0 { server.url() } else { format!("{}?replicas={replicas}", server.url()) }
+    format!("{}?replicas={replicas}", server.url())
 }
 
 /// Alice asks a primary, one of whose two replicas is promoted after `moment`. She never learns of
@@ -105,7 +105,7 @@ fn a_hand_over_that_the_promoted_replica_lacks_makes_no_second_holder() {
         new.set_lag(LONG);
         let alice = world.client("alice", &url_with(&old, replicas));
         let bob = world.client("bob", &new.url());
-        let carol = world.client("carol", &old.url());
+        let carol = world.client("carol", &url_with(&old, 0));
         let first = hold(&world, &carol, "k", LONG);
         let waiter = Contender::start(&alice, alice.lock("k"));
         world.advance(MOMENT);
@@ -150,13 +150,13 @@ fn in_every_mode_a_hold_ends_with_its_last_counted_renewal() {
 #[test]
 fn a_late_grant_of_the_old_primary_begins_no_hold() {
     // With a replica, the last answer is that to the renewal behind the grant.
-    for (setting, moment) in [("", ms(100)), ("&replicas=1", ms(100)), ("&replicas=1", ms(300))] {
+    for (replicas, moment) in [(0, ms(100)), (1, ms(100)), (1, ms(300))] {
         let world = World::new();
         let group = world.sentinel_group(2);
         let old = group.primary();
         let new = group.replicas().remove(0);
         new.set_lag(LONG);
-        let alice = world.client("alice", &(group.url() + setting));
+        let alice = world.client("alice", &format!("{}&replicas={replicas}", group.url()));
         let bob = world.client("bob", &group.url());
         let _connected = hold(&world, &alice, "other", LONG);
         alice.route_to(&old).delay_replies(ms(200));
@@ -179,7 +179,7 @@ fn a_late_renewal_of_the_old_primary_prolongs_no_hold() {
     let old = group.primary();
     let new = group.replicas().remove(0);
     new.set_lag(LONG);
-    let alice = world.client("alice", &group.url());
+    let alice = world.client("alice", &(group.url() + "&replicas=0"));
     let guard = hold(&world, &alice, "k", TTL);
     alice.route_to(&old).delay_replies(ms(200));
     // Otherwise the new primary would end her lease at once.
@@ -201,9 +201,9 @@ fn a_late_hand_over_of_the_old_primary_begins_no_hold() {
         let old = group.primary();
         let new = group.replicas().remove(0);
         new.set_lag(LONG);
-        let alice = world.client("alice", &group.url());
+        let alice = world.client("alice", &(group.url() + "&replicas=0"));
         let bob = world.client("bob", &new.url());
-        let carol = world.client("carol", &old.url());
+        let carol = world.client("carol", &url_with(&old, 0));
         let first = hold(&world, &carol, "k", LONG);
         let waiter = Contender::start(&alice, alice.lock("k"));
         world.advance(MOMENT);

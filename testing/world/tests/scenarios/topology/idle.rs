@@ -148,7 +148,7 @@ fn a_silent_holder_notices_an_unannounced_switch_within_a_second() {
     let group = world.sentinel_group(1);
     let successor = group.replicas().remove(0);
     successor.set_lag(LONG);
-    let alice = world.client("alice", &group.url());
+    let alice = world.client("alice", &(group.url() + "&replicas=0"));
     let guard = world.finish(alice.lock("k").ttl(LONG).acquire()).unwrap();
     group.sentinels().iter().for_each(|sentinel| alice.route_to(sentinel).drop_messages());
     world.advance(secs(65));

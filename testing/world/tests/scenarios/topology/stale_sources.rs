@@ -210,7 +210,7 @@ fn a_client_of_one_node_leaves_it_at_once_if_the_others_have_replaced_it() {
     old.isolate();
     cluster.elect(&cluster.replicas_of(&old)[0]);
 
-    let alice = world.client("alice", &old.url());
+    let alice = world.client("alice", &(old.url() + "?replicas=0"));
     let first = world.finish(alice.lock("k").acquire()).unwrap();
 
     world.within(ms(10), "the loss is reported", || first.ensure_held().is_err());
@@ -227,7 +227,8 @@ fn a_client_of_one_node_that_is_cut_off_uses_the_others() {
     node.isolate();
     world.advance(secs(20));
 
-    let alice = world.client("alice", &node.url());
+    // The node is the only replica of her lock's primary.
+    let alice = world.client("alice", &(node.url() + "?replicas=0"));
     let guard = world.finish(alice.lock("k").ttl(secs(3)).acquire_within(secs(2))).unwrap();
 
     world.throughout(secs(60), "she holds the lock", || guard.ensure_held().is_ok());
