@@ -11,6 +11,7 @@ mod data;
 mod handles;
 mod lease;
 mod quorum;
+mod replicas;
 mod routing;
 mod topology;
 mod waiting;

@@ -1,0 +1,135 @@
+//! A service promotes a replica and moves the primary's name to it. The former primary keeps its
+//! connections, and takes itself for a primary.
+
+use tenure::data::cmd;
+use tenure_world::{Server, World};
+
+use super::{LOG, MOMENT, Pair, STALL, append, assert_no_grant_for, counting, timed};
+use crate::{
+    LONG,
+    lease::{acquiring, hold, loss_of},
+    ms, secs,
+};
+
+/// Returns the new primary's own replica.
+fn replace_primary(Pair { primary, replica, .. }: &Pair) -> Server {
+    replica.promote();
+    replica.take_address_of(primary);
+    replica.add_replica()
+}
+
+#[test]
+fn grants_renewals_reads_and_commits_all_move_to_the_new_primary() {
+    for is_cut_off in [false, true] {
+        let world = World::new();
+        let pair = Pair::at_one_address(&world);
+        let alice = counting(&world, "alice", &pair.url);
+        let held = hold(&world, &alice.lock("k"));
+        append(&world, &held, "a").unwrap();
+        if is_cut_off {
+            pair.primary.isolate();
+        }
+        let follower = replace_primary(&pair);
+
+        let (tried, took) = timed(&world, alice.lock("other").try_acquire());
+
+        let tried = tried.unwrap().unwrap();
+        assert!(took < STALL, "{took:?}");
+        assert_eq!(follower.holders("other"), [tried.token().as_str()]);
+        append(&world, &held, "b").unwrap();
+        assert_eq!(follower.get(LOG).unwrap(), "ab");
+        assert_eq!(world.finish(held.data().read::<String>(cmd("GET", LOG))).unwrap(), "ab");
+        world.throughout(secs(30), "she holds the lock at the new primary", || {
+            loss_of(&held).is_none() && pair.replica.exists("k")
+        });
+        assert_eq!(alice.route_to(&pair.primary).connections(), 0);
+    }
+}
+
+#[test]
+fn a_client_that_only_renews_moves_its_reads_and_its_release_too() {
+    let world = World::new();
+    let pair = Pair::at_one_address(&world);
+    let alice = counting(&world, "alice", &pair.url);
+    let guard = hold(&world, &alice.lock("k"));
+    append(&world, &guard, "a").unwrap();
+    pair.primary.isolate();
+    replace_primary(&pair);
+    pair.replica.cmd(&["SET", LOG, "new"]);
+
+    world.throughout(secs(12), "she holds the lock", || loss_of(&guard).is_none());
+
+    assert_eq!(world.finish(guard.data().read::<String>(cmd("GET", LOG))).unwrap(), "new");
+    world.finish(guard.release()).unwrap();
+    assert!(!pair.replica.exists("k"));
+}
+
+#[test]
+fn a_commit_that_only_the_former_primary_has_is_not_confirmed() {
+    let world = World::new();
+    let pair = Pair::at_one_address(&world);
+    let alice = counting(&world, "alice", &pair.url);
+    let guard = hold(&world, &alice.lock("k").ttl(LONG));
+    append(&world, &guard, "a").unwrap();
+    replace_primary(&pair);
+
+    let error = append(&world, &guard, "b").unwrap_err();
+
+    assert!(error.to_string().contains("may have been applied"), "{error}");
+    assert_eq!(pair.primary.get(LOG).unwrap(), "ab");
+    assert_eq!(pair.replica.get(LOG).unwrap(), "a");
+}
+
+#[test]
+fn a_hand_over_at_the_former_primary_makes_no_second_holder() {
+    let world = World::new();
+    let pair = Pair::at_one_address(&world);
+    let [alice, bob] = ["alice", "bob"].map(|name| counting(&world, name, &pair.url));
+    let first = hold(&world, &alice.lock("k").ttl(secs(2)));
+    let waiter = acquiring(&bob, bob.lock("k"));
+    world.advance(MOMENT);
+    pair.primary.isolate();
+    replace_primary(&pair);
+    let carol = world.client("carol", &pair.url);
+    let stolen = world.finish(carol.lock("k").ttl(LONG).steal()).unwrap();
+
+    _ = world.finish(first.release());
+
+    world.throughout(secs(60), "bob waits", || !waiter.is_finished());
+    world.finish(stolen.release()).unwrap();
+    // He still counts the promoted replica, and has to give that up.
+    world.within(STALL, "bob is served by the new primary", || waiter.is_finished());
+}
+
+#[test]
+fn a_client_waits_through_the_detection_of_a_partition() {
+    let world = World::new();
+    let pair = Pair::at_one_address(&world);
+    let alice = counting(&world, "alice", &pair.url);
+    pair.primary.isolate();
+    assert_no_grant_for(&world, &alice, secs(30));
+    // A new client sees a replica that was heard within 40 s.
+    assert_no_grant_for(&world, &world.client("bob", &pair.url), secs(5));
+
+    let follower = replace_primary(&pair);
+
+    let guard = world.finish(alice.lock("k").try_acquire()).unwrap().unwrap();
+    assert_eq!(follower.holders("k"), [guard.token().as_str()]);
+}
+
+#[test]
+fn a_primary_that_dies_takes_no_confirmed_commit_with_it() {
+    for (query, expected) in [("", Some("a")), ("?replicas=0", None)] {
+        let world = World::new();
+        let pair = Pair::at_one_address(&world);
+        let alice = counting(&world, "alice", &(pair.url.clone() + query));
+        let guard = hold(&world, &alice.lock("k"));
+        pair.replica.set_lag(ms(500));
+        append(&world, &guard, "a").unwrap();
+
+        pair.primary.kill();
+        replace_primary(&pair);
+
+        assert_eq!(pair.replica.get(LOG).as_deref(), expected);
+    }
+}
