@@ -79,13 +79,17 @@ pub(super) fn wait_for_replicas(primary: &Server, count: usize) {
         return;
     }
     let mut raw = primary.raw();
-    eventually(LIMIT, "the replicas are in sync", || {
-        // It needs no key, and is always replicated. A cluster also hides a replica from clients
-        // until that has received a write.
-        raw.cmd(&["FLUSHALL"]);
-        let acknowledged = raw.cmd(&["WAIT", &count.to_string(), "100"]).int();
-        usize::try_from(acknowledged) == Ok(count)
-    });
+    // The first write may precede the replicas, which then acknowledge the offset 0. Clients do not
+    // count such a replica.
+    for _ in 0..2 {
+        eventually(LIMIT, "the replicas are in sync", || {
+            // It needs no key, and is always replicated. A cluster also hides a replica from
+            // clients until that has received a write.
+            raw.cmd(&["FLUSHALL"]);
+            let acknowledged = raw.cmd(&["WAIT", &count.to_string(), "100"]).int();
+            usize::try_from(acknowledged) == Ok(count)
+        });
+    }
 }
 
 /// Where all members listen.
