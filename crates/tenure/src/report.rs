@@ -1,6 +1,6 @@
 //! The report about each server.
 
-use std::fmt;
+use std::{fmt, time::Duration};
 
 use crate::error::NodeError;
 
@@ -39,6 +39,19 @@ pub struct NodeReport {
     /// Whether replication went untested: another client held the lock, so the replicas had no
     /// trial write to acknowledge.
     pub(crate) is_inconclusive: bool,
+    pub(crate) confirmers: Confirmers,
+}
+
+/// What a client knows about the replicas that confirm its writes at one primary.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Confirmers {
+    /// The addresses of the counted replicas; `None` if the client waits for a fixed number, or has
+    /// not reached the primary.
+    pub(crate) counted: Option<Vec<String>>,
+    /// Whether no replica is counted, because `WAIT` does not work.
+    pub(crate) lacks_wait: bool,
+    /// How long the replicas took to confirm the last write; `None` if they have not confirmed it.
+    pub(crate) delay: Option<Duration>,
 }
 
 impl NodeReport {
@@ -53,6 +66,7 @@ impl NodeReport {
             level: None,
             eviction_policy: None,
             is_inconclusive: false,
+            confirmers: Confirmers::default(),
         }
     }
 }

@@ -76,6 +76,7 @@ fn crash(crash: Crash) -> Object {
 }
 
 fn server(server: &Server) -> Object {
+    let confirmation_us = server.confirmation.and_then(|it| u64::try_from(it.as_micros()).ok());
     Object::new()
         .with("node", server.name.as_str())
         .with("votes", server.votes)
@@ -83,6 +84,8 @@ fn server(server: &Server) -> Object {
         .with("version", server.version.as_deref())
         .with("level", server.level.map(|level| level.to_string()))
         .with("replicas", server.replicas)
+        .with("counted_replicas", server.counted_replicas.clone())
+        .with("confirmation_us", confirmation_us)
         .with("clock_offset_ms", server.clock_offset_ms)
         .with("used_memory", server.used_memory)
         .with("fence_keys", server.fence_keys)

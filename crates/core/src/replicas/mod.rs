@@ -113,6 +113,12 @@ impl Replicas {
         self.has_looked
     }
 
+    /// Whether no replica is counted for now, because `WAIT` does not work.
+    #[must_use]
+    pub fn lacks_wait(&self, now: Timestamp) -> bool {
+        now < self.pause_ends
+    }
+
     /// The number for the next `WAIT`.
     #[must_use]
     pub const fn to_ask_for(&self) -> usize {

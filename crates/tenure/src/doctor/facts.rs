@@ -8,7 +8,7 @@ use tenure_core::topology::{HostPort, Monitored};
 use super::Setup;
 use crate::{
     error::{NodeError, NodeErrorKind},
-    report::{Level, NodeReport},
+    report::{Confirmers, Level, NodeReport},
 };
 
 /// A fact, or the reason why it is not known.
@@ -18,8 +18,8 @@ pub(super) type Known<T> = Result<T, String>;
 #[derive(Debug)]
 pub(crate) struct Facts {
     pub(super) setup: Setup,
-    /// How many replicas must acknowledge a grant.
-    pub(super) acknowledged: u64,
+    /// The address's `replicas=N`; `None` if clients count the replicas themselves.
+    pub(super) fixed_replicas: Option<u64>,
     /// The warnings about the addresses, each with the name of its address.
     pub(super) warnings: Vec<(String, String)>,
     pub(super) servers: Vec<ServerFacts>,
@@ -99,6 +99,7 @@ pub(super) enum Untried {
 pub(super) struct Trial {
     pub(super) trouble: Option<NodeError>,
     pub(super) level: Option<Level>,
+    pub(super) confirmers: Confirmers,
 }
 
 /// What a server says about itself.
@@ -336,6 +337,11 @@ impl ServerFacts {
         self.trial.as_ref().ok()?.trouble.as_ref()
     }
 
+    /// What the client knew about the replicas after the trial.
+    pub(super) fn confirmers(&self) -> Option<&Confirmers> {
+        Some(&self.trial.as_ref().ok()?.confirmers)
+    }
+
     pub(super) fn connected_replicas(&self) -> Option<u64> {
         self.readings.as_ref()?.replicas.clone().ok()
     }
@@ -375,7 +381,7 @@ pub(super) fn supporters<'a>(sentinels: &'a [SentinelFacts], primary: &str) -> V
 
 impl From<NodeReport> for Trial {
     fn from(report: NodeReport) -> Self {
-        Self { trouble: report.trouble, level: report.level }
+        Self { trouble: report.trouble, level: report.level, confirmers: report.confirmers }
     }
 }
 

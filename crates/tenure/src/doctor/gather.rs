@@ -13,6 +13,7 @@ use crate::{
     engine::ProtocolKind,
     error::NodeError,
     node::{Backend, NodeAccess, OpenedNode, PlainConnection},
+    report::Confirmers,
     runtime::task,
 };
 
@@ -35,7 +36,7 @@ pub(crate) async fn gather(access: NodeAccess, protocol: ProtocolKind) -> Facts 
 fn empty(setup: Setup) -> Facts {
     Facts {
         setup,
-        acknowledged: 0,
+        fixed_replicas: Some(0),
         warnings: Vec::new(),
         servers: Vec::new(),
         sentinels: Vec::new(),
@@ -75,7 +76,7 @@ async fn of_node(OpenedNode { node, backend }: OpenedNode, protocol: ProtocolKin
     let warnings = address.warnings.iter().map(named).collect();
     Facts {
         setup,
-        acknowledged: address.replicas.unwrap_or(0).into(),
+        fixed_replicas: address.replicas.map(u64::from),
         warnings,
         servers,
         sentinels,
@@ -125,6 +126,7 @@ fn of_silent_primary(error: NodeError) -> ServerFacts {
     server.readings = Some(Readings::hidden(&error.with_causes()));
     // Record the connection error as a failed trial. A real trial that reaches this server replaces
     // it.
-    server.trial = Ok(Trial { trouble: Some(error), level: None });
+    server.trial =
+        Ok(Trial { trouble: Some(error), level: None, confirmers: Confirmers::default() });
     server
 }

@@ -39,9 +39,10 @@ pub enum Guarantee {
     DurableServer,
     /// Any other single server.
     Server,
-    /// A cluster, or a primary with sentinels.
+    /// A cluster, or a primary with sentinels, where a grant may wait for no replica.
     Failover,
-    /// A primary whose replicas acknowledge each grant: `?replicas=N`.
+    /// A primary whose replicas acknowledge each grant: those that the client counts, or as many as
+    /// `?replicas=N` says.
     Acknowledged,
     /// A table in this process.
     Memory,

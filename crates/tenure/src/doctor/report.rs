@@ -63,6 +63,12 @@ pub struct Server {
     pub level: Option<Level>,
     /// The number of its connected replicas.
     pub replicas: Option<u64>,
+    /// The replicas that must confirm each write, by the addresses that this server shows. `None`
+    /// if the address has `replicas=N`.
+    pub counted_replicas: Option<Vec<String>>,
+    /// How long its replicas took to confirm the last write, usually that of the trial. The round
+    /// trip to this server is not included.
+    pub confirmation: Option<Duration>,
     /// How far its clock is ahead of this host's; negative if it is behind.
     pub clock_offset_ms: Option<i64>,
     /// The bytes of memory that it uses.

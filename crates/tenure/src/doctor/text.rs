@@ -22,6 +22,7 @@ impl fmt::Display for Report {
                     write_member(f, "  replica", replica)?;
                 }
             }
+            write_confirmers(f, server)?;
         }
         for sentinel in &self.sentinels {
             write_member(f, "sentinel", sentinel)?;
@@ -63,6 +64,17 @@ fn availability(report: &Report) -> String {
 fn write_member(f: &mut fmt::Formatter<'_>, role: &str, member: &Member) -> fmt::Result {
     let remark = if member.answers { "" } else { " (not examined)" };
     writeln!(f, "            {role} {}{remark}", member.name)
+}
+
+/// Writes which replicas confirm a server's writes, and how long they took.
+fn write_confirmers(f: &mut fmt::Formatter<'_>, server: &Server) -> fmt::Result {
+    let replicas = match (&server.counted_replicas, server.confirmation) {
+        (Some(names), _) if !names.is_empty() => names.join(", "),
+        (None, Some(_)) => "as many replicas as the address says".to_owned(),
+        _ => return Ok(()),
+    };
+    let took = server.confirmation.map(|it| format!(" (confirmed in {it:.1?})"));
+    writeln!(f, "              writes wait for {replicas}{}", took.unwrap_or_default())
 }
 
 fn described(server: &Server) -> String {

@@ -138,5 +138,6 @@ pub(super) async fn blank_report(
         level,
         eviction_policy: link().eviction_policy(),
         is_inconclusive: false,
+        confirmers: link().confirmers(),
     }
 }

@@ -11,7 +11,10 @@ use std::{
 use tenure_core::{LockKey, Timestamp};
 
 use super::{ReleaseListener, ServerInstance, Watch, Watched};
-use crate::{error::NodeError, report::Level};
+use crate::{
+    error::NodeError,
+    report::{Confirmers, Level},
+};
 
 /// The pending answer to `Link::level`: which features the server offers.
 pub(crate) type PendingLevel = Pin<Box<dyn Future<Output = Option<Level>>>>;
@@ -123,6 +126,11 @@ pub(crate) trait Link: fmt::Debug {
     /// counts them itself.
     fn unconfirmed(&self) -> Option<NodeError> {
         None
+    }
+
+    /// What the client knows about the replicas that confirm its writes.
+    fn confirmers(&self) -> Confirmers {
+        Confirmers::default()
     }
 
     /// The measured round trip; zero before the first measurement.

@@ -6,7 +6,7 @@ use tenure::{
 };
 
 use super::{
-    place::{Form, Place, Store},
+    place::{Place, Store},
     subject::patient,
 };
 use crate::ms;
@@ -21,8 +21,7 @@ pub(super) fn doctor_names_the_setup_and_its_guarantee_and_leaves_no_lock(at: &P
         #[cfg(all(feature = "sqlite", unix))]
         (Store::File, _) => (Setup::Store, Guarantee::Store, 1),
         (Store::Cluster, _) => (Setup::Cluster, Guarantee::Failover, 1),
-        (Store::Shards(Form::Acknowledged), _) => (Setup::Cluster, Guarantee::Acknowledged, 3),
-        (Store::Shards(_), _) => (Setup::Cluster, Guarantee::Failover, 3),
+        (Store::Shards(_), _) => (Setup::Cluster, Guarantee::Acknowledged, 3),
         (Store::Sentinel(0), _) => (Setup::Sentinel, Guarantee::Failover, 1),
         (Store::Sentinel(_), _) => (Setup::Sentinel, Guarantee::Acknowledged, 1),
         _ => (Setup::Server, Guarantee::Server, 1),

@@ -50,7 +50,7 @@ const OUTAGES = {
 const OR_A_QUORUM = "也可以改用多数派部署，但它较慢，没有等待队列，也不支持受保护的读取和提交。";
 
 const REPLICAS_COST =
-  "等待全部副本会让每次加锁多一次往返；只要有一台服务器宕机，即使完成了故障转移，锁也不可用。";
+  "固定为全部副本数之后，只要有一台服务器宕机，即使完成了故障转移，锁也不可用。";
 
 const SYNC =
   "执行 CONFIG SET appendonly yes、CONFIG SET appendfsync always 和 " +
@@ -181,17 +181,31 @@ const FINDINGS = {
     "地址中声明了 durable=yes，但服务器并不会把每次写入立即落盘。",
     `从地址中去掉 durable=yes（服务器重启后将在 max_ttl 内不授予锁）；或者${sync(figures)}。`,
   ],
-  replica_loss: ({ replicas, acknowledged, uneven }) => [
+  replica_loss: ({ replicas, acknowledged, uneven, counted }) => [
     `共有 ${replicas} 个副本，加锁时只等待 ${acknowledged} 个确认。` +
       "故障转移可能提升一个还没有这把锁的副本，从而出现第二个持有者。",
-    `让资源校验 fencing token；或${uneven ? EVEN_OUT : `在地址中设置 replicas=${replicas}`}。` +
-      `${REPLICAS_COST}${OR_A_QUORUM}`,
+    counted
+      ? "修复或移除宕机或落后的副本，等待刚加入的副本追平，并允许 INFO。"
+      : `去掉 replicas=${acknowledged}，让客户端等待所有正常的副本；` +
+        `或${uneven ? EVEN_OUT : `在地址中设置 replicas=${replicas}`}。${REPLICAS_COST}`,
   ],
-  replicas_missing: ({ known_replicas: known, acknowledged, uneven }) => [
-    `地址要求 ${acknowledged} 个副本确认，但做出确认的副本不够，因此不授予锁。`,
-    Number(known) < Number(acknowledged)
-      ? `${uneven ? EVEN_OUT : `增加副本，或在地址中设置 replicas=${known}`}。${REPLICAS_COST}`
-      : "恢复副本。replicas 应始终等于全部副本的数量。",
+  replicas_missing: ({ known_replicas: known, acknowledged, uneven, counted }) => {
+    if (counted) {
+      return [
+        "副本没有确认写入，因此不授予锁。",
+        "如果正在故障转移，请等它完成；否则请恢复副本，并确认地址中列出的哨兵（如果有）都在运行。",
+      ];
+    }
+    return [
+      `地址要求 ${acknowledged} 个副本确认，但做出确认的副本不够，因此不授予锁。`,
+      Number(known) < Number(acknowledged)
+        ? `${uneven ? EVEN_OUT : `增加副本，或在地址中设置 replicas=${known}`}。${REPLICAS_COST}`
+        : "恢复副本。replicas 应始终等于全部副本的数量。",
+    ];
+  },
+  no_wait: () => [
+    "服务器有副本，但 WAIT 被拒绝或不起作用，故障转移可能导致第二个持有者。",
+    "按照 docs/zh-CN/acl.md 给当前用户加上 +wait，或不经代理直接连接。",
   ],
   replica_migration: (figures) => [
     "集群可能把副本永久迁移到其他分片。失去副本的分片凑不够 replicas 要求的数量，将不再授予锁。",
@@ -263,7 +277,10 @@ const UNKNOWNS = {
     "崩溃后锁是否还在",
     "允许 CONFIG GET，或自行确认 appendonly 为 yes、appendfsync 为 always。",
   ],
-  replica_loss: ["故障转移是否会丢失锁", "自行确认 ?replicas=N 等于副本总数，包括已断开的副本。"],
+  replica_loss: [
+    "故障转移是否会丢失锁",
+    "允许 INFO，并以有加锁权限的用户运行 tenure doctor；如果设置了 ?replicas=N，请自行确认它等于副本总数，包括已断开的副本。",
+  ],
   writable_replica: [
     "降级为副本后是否仍能加锁",
     "允许 CONFIG GET，或自行确认 replica-read-only 为 yes。",

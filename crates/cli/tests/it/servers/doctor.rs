@@ -1,7 +1,7 @@
 //! `doctor` prints its report, and tells by its exit code whether it has findings.
 
 use serde_json::{Value, json};
-use tenure_testkit::{Server, ServerKind, Tenure, cli::assert_has};
+use tenure_testkit::{SentinelGroup, Server, ServerKind, Tenure, cli::assert_has};
 
 fn doctor(server: &Server) -> Tenure {
     Tenure::to("doctor").server(server)
@@ -42,6 +42,17 @@ fn doctor_tells_no_findings_from_findings_and_from_a_server_that_is_gone() {
     server.kill();
     doctor(&server).run().code(69).mentions(&["no lock can be acquired"]);
     assert_eq!(report(&server, 69)["findings"][0]["id"], "unreachable");
+}
+
+#[test]
+fn doctor_names_the_replicas_that_confirm_a_write() {
+    let group = SentinelGroup::builder(ServerKind::Redis70).replicas(1).start();
+    let replica = format!("127.0.0.1:{}", group.replicas()[0].port().unwrap());
+    let printed = Tenure::to("doctor").url(&group.url()).args(["--json"]).run().code(1).stdout;
+    let report: Value = serde_json::from_str(&printed).unwrap();
+    assert_eq!(report["guarantee"]["id"], "acknowledged");
+    assert_eq!(report["servers"][0]["counted_replicas"], json!([replica]));
+    assert!(report["servers"][0]["confirmation_us"].is_u64(), "{report}");
 }
 
 #[test]

@@ -51,7 +51,7 @@ fn of_primary(server: &ServerFacts, facts: &Facts) -> Outage {
     // After a failover, the new primary has one replica fewer. If that is too few for `?replicas=N`
     // or `min-replicas-to-write`, locks stop until the crashed server is back.
     let demanded = demanded_replicas(server);
-    if connected <= facts.acknowledged.max(demanded.unwrap_or_default()) {
+    if connected <= facts.fixed_replicas.unwrap_or(0).max(demanded.unwrap_or_default()) {
         return Outage::UntilRestart;
     }
     let is_watched = match facts.setup {
@@ -81,5 +81,5 @@ fn answers(server: &ServerFacts) -> bool {
 
 /// The ids of the checks whose findings mean that a restart or a failover may grant a lock that is
 /// still held.
-const LOSE_LOCKS: [&str; 5] =
-    ["persistence", "not_durable", "replica_loss", "replica_clock", "writable_replica"];
+const LOSE_LOCKS: [&str; 6] =
+    ["persistence", "not_durable", "no_wait", "replica_loss", "replica_clock", "writable_replica"];

@@ -2,6 +2,7 @@
 //! most one finding, which may say that the check could not be made.
 
 mod access;
+mod counting;
 mod crash;
 mod data;
 mod failover;
@@ -106,6 +107,8 @@ fn summary(server: &ServerFacts, facts: &Facts) -> Server {
         version: readings.and_then(|it| it.version.clone().ok()),
         level: trial.and_then(|trial| trial.level),
         replicas: server.connected_replicas(),
+        counted_replicas: server.confirmers().and_then(|it| it.counted.clone()),
+        confirmation: server.confirmers().and_then(|it| it.delay),
         clock_offset_ms: readings.and_then(clock_offset_ms),
         used_memory: readings.and_then(|it| Some(it.memory.as_ref().ok()?.used)),
         fence_keys: readings.and_then(|it| Some(it.fences.as_ref().ok()?.keys)),
@@ -145,13 +148,19 @@ fn guarantee(facts: &Facts) -> Guarantee {
             Guarantee::DurableQuorum
         }
         Setup::Quorum => Guarantee::Quorum,
-        _ if facts.acknowledged > 0 => Guarantee::Acknowledged,
+        _ if waits_for_replicas(facts) => Guarantee::Acknowledged,
         Setup::Cluster | Setup::Sentinel => Guarantee::Failover,
         Setup::Server if all(|_, read| keeps_its_data(read) && read.replicas == Ok(0)) => {
             Guarantee::DurableServer
         }
         Setup::Server => Guarantee::Server,
     }
+}
+
+/// Whether a replica must acknowledge each grant, at every primary.
+fn waits_for_replicas(facts: &Facts) -> bool {
+    let counts_any = |server| counting::count(server).is_some_and(|count| count > 0);
+    facts.fixed_replicas.map_or_else(|| facts.servers.iter().all(counts_any), |fixed| fixed > 0)
 }
 
 fn keeps_its_data(readings: &Readings) -> bool {

@@ -1,6 +1,6 @@
-//! Whether a primary's replicas have its locks.
+//! Whether a primary's replicas have its locks. `counting` judges an address without `replicas=N`.
 
-use super::settings::{self, OR_A_QUORUM};
+use super::{counting, settings};
 use crate::{
     doctor::{
         Finding, Setup,
@@ -14,9 +14,11 @@ use crate::{
 /// replicas, it checks whether the trial lock went unacknowledged, since a replica that hangs is
 /// still shown as connected.
 pub(super) fn missing(server: &ServerFacts, facts: &Facts) -> Option<Finding> {
-    let acknowledged = facts.acknowledged;
-    let connected = server.connected_replicas();
     let has_failed = server.trouble().is_some_and(|it| it.kind() == NodeErrorKind::NotAcknowledged);
+    let Some(acknowledged) = facts.fixed_replicas else {
+        return has_failed.then(|| counting::unconfirmed(server));
+    };
+    let connected = server.connected_replicas();
     if !has_failed && connected.is_none_or(|connected| connected >= acknowledged) {
         return None;
     }
@@ -60,12 +62,12 @@ pub(super) fn missing(server: &ServerFacts, facts: &Facts) -> Option<Finding> {
 /// has more replicas, connected or not, than must acknowledge a grant. Replicas that can never be
 /// promoted are included, since one may acknowledge instead of the replica that is promoted.
 pub(super) fn loss(server: &ServerFacts, readings: &Readings, facts: &Facts) -> Option<Finding> {
-    let acknowledged = facts.acknowledged;
+    let Some(acknowledged) = facts.fixed_replicas else { return counting::loss(server, readings) };
     let replicas = server.replica_count();
     if replicas > acknowledged {
         let meaning = format!(
-            "it has {}, but a grant waits for {acknowledged}, so a failover may make a second \
-             holder",
+            "it has {}, but with ?replicas={acknowledged} a grant waits for fewer, so a failover \
+             may make a second holder",
             counted(replicas, "replica")
         );
         let is_uneven = facts.has_uneven_shards();
@@ -75,7 +77,8 @@ pub(super) fn loss(server: &ServerFacts, readings: &Readings, facts: &Facts) -> 
             format!("put `replicas={replicas}` into the address")
         };
         let remedy = format!(
-            "let the resource check fencing tokens; or {wait_for_all}. {COST}. {OR_A_QUORUM}"
+            "remove ?replicas={acknowledged}, so that clients wait for all replicas that work; or \
+             {wait_for_all}. {COST}"
         );
         let mut finding = Finding::warning("replica_loss", meaning, remedy);
         if is_uneven {
@@ -101,7 +104,8 @@ pub(super) fn migration(
     shard: &ServerFacts,
     facts: &Facts,
 ) -> Option<Finding> {
-    if facts.setup != Setup::Cluster || facts.acknowledged == 0 || facts.servers.len() < 2 {
+    let is_fixed = facts.fixed_replicas.is_some_and(|count| count > 0);
+    if facts.setup != Setup::Cluster || !is_fixed || facts.servers.len() < 2 {
         return None;
     }
     let finding = match &readings.migration_barrier {
@@ -145,5 +149,5 @@ pub(super) fn writable_replica(readings: &Readings) -> Option<Finding> {
 const EVEN_OUT: &str = "give all shards the same number of replicas, as by `CLUSTER REPLICATE` at a \
     replica of a shard that has too many, and keep ?replicas=N at that number";
 
-const COST: &str = "Waiting for all replicas adds a round trip to each grant, and stops locks \
-    while any server is down, even after a failover";
+const COST: &str = "A fixed number of all replicas stops locks while any server is down, even \
+    after a failover";

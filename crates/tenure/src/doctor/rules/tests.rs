@@ -6,7 +6,7 @@ use crate::{
         Verdict,
         facts::{Certificate, ClockOffset, Config, Fences, ReplicaFacts, Trial},
     },
-    report::Level,
+    report::{Confirmers, Level},
 };
 
 const DAY: Duration = Duration::from_secs(86_400);
@@ -37,20 +37,22 @@ fn replica(readings: Readings) -> ReplicaFacts {
     ReplicaFacts { name: "b".into(), refuses_promotion: false, readings: Ok(readings) }
 }
 
-/// The report about one server that grants locks, with a TTL of 30 s.
+/// The report about one server that grants locks, with a TTL of 30 s. All its replicas count.
 fn report(setup: Setup, readings: Readings) -> Report {
-    let trial = Trial { trouble: None, level: Some(Level::A) };
-    let acknowledged = readings.replicas.clone().unwrap_or_default();
+    let replicas = readings.replicas.clone().unwrap_or_default();
+    let counted = Some((0..replicas).map(|index| index.to_string()).collect());
+    let confirmers = Confirmers { counted, ..Confirmers::default() };
+    let trial = Trial { trouble: None, level: Some(Level::A), confirmers };
     let server = ServerFacts {
         trial: Ok(trial),
         known_replicas: readings.replicas.clone(),
-        replicas: (0..acknowledged).map(|_| replica(sound())).collect(),
+        replicas: (0..replicas).map(|_| replica(sound())).collect(),
         readings: Some(readings),
         ..ServerFacts::named("a")
     };
     let facts = Facts {
         setup,
-        acknowledged,
+        fixed_replicas: None,
         warnings: Vec::new(),
         servers: vec![server],
         sentinels: Vec::new(),

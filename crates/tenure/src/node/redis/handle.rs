@@ -31,7 +31,7 @@ use crate::{
         self, Backlog, KeySpace, PendingKeySpace, PendingLevel, Reach, ReleaseListener,
         ServerInstance, Watch, Watched, waiter::Waiters, watch::Watches,
     },
-    report::Level,
+    report::{Confirmers, Level},
     runtime::task,
 };
 
@@ -307,6 +307,10 @@ impl node::Link for LinkHandle {
 
     fn unconfirmed(&self) -> Option<NodeError> {
         self.replicas.is_counted().then(|| self.replicas.unconfirmed())
+    }
+
+    fn confirmers(&self) -> Confirmers {
+        self.replicas.confirmers(clock::now())
     }
 
     fn notifies_waiters(&self) -> bool {

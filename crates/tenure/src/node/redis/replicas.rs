@@ -3,7 +3,12 @@
 //! With `?replicas=N`, that many must confirm each write. Otherwise the core's [`Replicas`] decides,
 //! and this file gives it the replies, and turns its verdicts into errors and warnings.
 
-use std::{cell::RefCell, fmt, rc::Rc, time::Duration};
+use std::{
+    cell::{Cell, RefCell},
+    fmt,
+    rc::Rc,
+    time::Duration,
+};
 
 use bytes::BytesMut;
 use tenure_core::{
@@ -20,6 +25,7 @@ use super::{
 use crate::{
     error::{NodeError, NodeErrorKind, Remedy},
     event::{self, NodeWarning},
+    report::Confirmers,
 };
 
 /// What the client knows about a primary from elsewhere.
@@ -40,6 +46,8 @@ pub(super) struct ReplicaSet {
     /// The number in the address; `None` if the client counts the replicas itself.
     fixed: Option<u32>,
     rule: RefCell<Replicas>,
+    /// How long the replicas took to confirm the last write; `None` if they have not confirmed it.
+    last_delay: Cell<Option<Duration>>,
     surroundings: Box<dyn Surroundings>,
 }
 
@@ -69,6 +77,7 @@ impl ReplicaSet {
             server,
             fixed,
             rule: RefCell::default(),
+            last_delay: Cell::default(),
             surroundings: Box::new(surroundings),
         })
     }
@@ -86,6 +95,17 @@ impl ReplicaSet {
     /// Like [`Self::must_confirm`], but also true until the first look has been answered.
     pub(super) fn may_have_to_confirm(&self) -> bool {
         self.must_confirm() || self.is_counted() && !self.rule.borrow().has_looked()
+    }
+
+    /// What the client knows about the replicas, for a report.
+    pub(super) fn confirmers(&self, now: Timestamp) -> Confirmers {
+        let rule = self.rule.borrow();
+        let is_known = self.is_counted() && rule.has_looked();
+        Confirmers {
+            counted: is_known.then(|| rule.counted().map(ToString::to_string).collect()),
+            lacks_wait: rule.lacks_wait(now),
+            delay: self.last_delay.get().filter(|_| self.must_confirm()),
+        }
     }
 
     /// Returns whether the next request must take a look along.
@@ -143,6 +163,18 @@ impl ReplicaSet {
 
     /// Judges an answered `WAIT` that follows a write. `look` is the one behind it, if any.
     pub(super) fn judge(
+        &self,
+        now: Timestamp,
+        open: OpenWait,
+        look: Option<Look>,
+    ) -> Result<(), Unconfirmed> {
+        let delay = now.since(open.wait.sent).saturating_sub(open.wait.round_trip);
+        let judged = self.judge_answer(now, open, look);
+        self.last_delay.set(judged.is_ok().then_some(delay));
+        judged
+    }
+
+    fn judge_answer(
         &self,
         now: Timestamp,
         open: OpenWait,

@@ -181,7 +181,7 @@ fn a_replica_is_made_read_only_and_gets_the_time_of_its_primary() {
 #[test]
 fn the_advised_number_of_replicas_and_ttl_are_sound() {
     let group = SentinelGroup::builder(ServerKind::Redis70).args(DURABLE).start();
-    for (asked, id) in [("", "replica_loss"), ("&replicas=3", "replicas_missing")] {
+    for (asked, id) in [("&replicas=1", "replica_loss"), ("&replicas=3", "replicas_missing")] {
         let report = with_long_ttl(&(group.url() + asked));
         let setting = quoted(find(&report, id))[0];
         assert_sound(&with_long_ttl(&format!("{}&{setting}", group.url())));

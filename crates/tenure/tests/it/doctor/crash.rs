@@ -93,7 +93,9 @@ fn a_server_of_a_sound_quorum_crashes_as_predicted() {
 fn a_sound_primary_with_sentinels_crashes_as_predicted() {
     let group = SentinelGroup::builder(ServerKind::Redis70).replicas(1).args(DURABLE).start();
     let [old, new] = group.servers() else { panic!("two servers") };
-    let unacknowledged = prediction(&group.url());
+    let counted = prediction(&group.url());
+    assert_eq!((counted.second_holder, counted.outage), (Some(false), Outage::UntilFailover));
+    let unacknowledged = prediction(&(group.url() + "&replicas=0"));
     assert_eq!(unacknowledged.second_holder, Some(true));
     assert_eq!(unacknowledged.outage, Outage::UntilFailover);
 
@@ -109,6 +111,16 @@ fn a_sound_primary_with_sentinels_crashes_as_predicted() {
         let follow = ["REPLICAOF", "127.0.0.1", &new.port().unwrap().to_string()];
         eventually(LIMIT, "it has loaded its data", || old.cmd(&follow).error().is_none());
     });
+}
+
+#[test]
+fn a_primary_whose_replica_is_counted_crashes_as_predicted() {
+    let group = SentinelGroup::builder(ServerKind::Redis70).replicas(1).args(DURABLE).start();
+    assert_sound(&with_long_ttl(&group.url()));
+    let fail_over = || {
+        group.fail_over();
+    };
+    check(&group.url(), group.primary(), Some(&fail_over), || {});
 }
 
 #[test]

@@ -3,6 +3,7 @@
 //! Each broken setup is a sound one with one flaw.
 
 mod advice;
+mod counted;
 mod crash;
 mod hidden;
 mod one_server;

@@ -22,7 +22,8 @@ fn each_flaw_of_a_primary_with_sentinels_is_found() {
     let lock = servers::connect(&acknowledged).lock("order:doctor");
     let report = lock.with_options(LockOptions::new().ttl(secs(69))).doctor().unwrap();
     assert_eq!(number(only(&report, "failover_time", Severity::Warning), "needed_ttl_ms"), 70_000);
-    let report = with_long_ttl(&group.url());
+    let report = with_long_ttl(&(group.url() + "&replicas=0"));
+    assert_eq!(report.guarantee, Guarantee::Failover);
     assert_eq!(only(&report, "replica_loss", Severity::Warning).server, Some(name(primary)));
     let report = with_long_ttl(&(group.url() + "&replicas=2"));
     only(&report, "replicas_missing", Severity::Critical);
@@ -62,9 +63,12 @@ fn a_disconnected_replica_counts_as_long_as_the_sentinels_know_it() {
     let report = with_long_ttl(&one);
     assert_eq!(ids(&report.findings), ["replica_loss", "replica_link"], "{report}");
     assert_eq!(number(&report.findings[0], "replicas"), 2);
-    let (before_quorum, _) = report.findings[0].remedy.split_once("use a quorum").unwrap();
-    assert!(before_quorum.contains("`replicas=2`"), "{report}");
+    assert!(report.findings[0].remedy.contains("`replicas=2`"), "{report}");
     assert_eq!(report.findings[1].server, Some(name(far)));
+    let report = with_long_ttl(&group.url());
+    assert_eq!(ids(&report.findings), ["replica_loss", "replica_link"], "{report}");
+    assert_eq!(number(&report.findings[0], "acknowledged"), 1);
+    assert_eq!(report.servers[0].counted_replicas, Some(vec![name(group.replicas()[1])]));
     let report = with_long_ttl(&(group.url() + "&replicas=2"));
     assert_eq!(ids(&report.findings), ["replicas_missing", "replica_link"], "{report}");
     assert!(!report.findings[0].remedy.contains("replicas=1"), "{report}");
@@ -127,7 +131,7 @@ fn a_cluster_that_may_move_a_replica_is_reported_and_uneven_shards_get_one_remed
     let [finding] = &migration(&acknowledged)[..] else { panic!("one server allows it") };
     assert_eq!(finding.server, Some(name(replica)));
     assert!(finding.remedy.contains("CONFIG SET cluster-allow-replica-migration no"));
-    assert_eq!(migration(&cluster.url()), [], "no grant waits for the replica");
+    assert_eq!(migration(&cluster.url()), [], "a counted replica that moves is given up");
     set(replica, "cluster-migration-barrier", "2");
     assert_eq!(migration(&acknowledged), [], "its shard has none to spare");
 
