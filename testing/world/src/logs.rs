@@ -1,6 +1,6 @@
 //! Collects what the library logs, for the story and for scenarios that check it.
 
-use std::{collections::BTreeMap, fmt, sync::Once};
+use std::{collections::BTreeMap, fmt, sync::Once, time::Duration};
 
 use tracing::{
     Event, Level, Metadata, Subscriber,
@@ -14,6 +14,8 @@ use tracing::{
 pub struct Logged {
     /// The name of the client.
     pub client: String,
+    /// When it was logged, by [`World::now`](crate::World::now).
+    pub at: Duration,
     /// How serious it is.
     pub level: Level,
     /// Its message.
@@ -23,9 +25,10 @@ pub struct Logged {
 }
 
 impl Logged {
-    pub(crate) fn of(client: String, event: &Event<'_>) -> Self {
+    pub(crate) fn of(client: String, at: Duration, event: &Event<'_>) -> Self {
         let level = *event.metadata().level();
-        let mut logged = Self { client, level, message: String::new(), fields: BTreeMap::new() };
+        let mut logged =
+            Self { client, at, level, message: String::new(), fields: BTreeMap::new() };
         event.record(&mut logged);
         logged
     }

@@ -45,11 +45,13 @@ fn refused(words: &[String]) -> ExitCode {
     ExitCode::from(2)
 }
 
-/// The plan of a seed, and the same with guarded data.
+/// The plan of a seed, and the same with guarded data. Every tenth seed also has a plan with
+/// changing replicas, since those take longer.
 fn plans_of(seed: u64) -> impl Iterator<Item = Plan> {
     let plan = Plan::of(seed);
     let with_data = plan.with_data();
-    std::iter::once(plan).chain(with_data)
+    let with_churn = seed.is_multiple_of(10).then(|| Plan::with_churn(seed));
+    std::iter::once(plan).chain(with_data).chain(with_churn)
 }
 
 /// Prints the events of one plan. If it breaks a rule, prints the smallest such plan

@@ -44,7 +44,8 @@ pub(crate) struct WorldState {
     processes: RefCell<Vec<Rc<Process>>>,
     /// The index of the process whose code runs.
     running: Cell<usize>,
-    logs: RefCell<Vec<Logged>>,
+    /// `None` if nobody will read them.
+    logs: RefCell<Option<Vec<Logged>>>,
     /// Where the story plays, for the report of a failure.
     pub(crate) place: RefCell<String>,
     /// Identical for identical runs.
@@ -77,9 +78,6 @@ impl World {
     }
 
     pub(crate) fn with(seed: u64, latency: Latency, tells_story: bool) -> Self {
-        if tells_story {
-            logs::collect(record);
-        }
         let network = Rc::new(RefCell::new(Network::new(latency)));
         let clock = network.borrow().agenda.clock();
         let story = Story::new(clock.clone(), tells_story);
@@ -96,7 +94,17 @@ impl World {
             fingerprint: Cell::new(seed),
         });
         let host = state.add_process("scenario", 0).enter();
-        Self { outer: CURRENT.replace(Rc::downgrade(&state)), state, _host: host }
+        let world = Self { outer: CURRENT.replace(Rc::downgrade(&state)), state, _host: host };
+        if tells_story {
+            world.keep_logs();
+        }
+        world
+    }
+
+    /// Keeps what the clients log from now on, even without a story.
+    pub(crate) fn keep_logs(&self) {
+        logs::collect(record);
+        self.state.logs.borrow_mut().get_or_insert_default();
     }
 
     /// The time since the world began.
@@ -169,7 +177,7 @@ impl World {
     /// What the clients have logged so far.
     #[must_use]
     pub fn logs(&self) -> Vec<Logged> {
-        self.state.logs.borrow().clone()
+        self.state.logs.borrow().clone().unwrap_or_default()
     }
 
     /// Adds a line to the story.
@@ -245,16 +253,13 @@ impl WorldState {
     }
 }
 
-/// Keeps an event of the log, if this thread has a world that tells its story.
+/// Keeps an event of the log, if this thread has a world that wants it.
 fn record(event: &tracing::Event<'_>) {
-    let Some(world) = current() else { return };
-    world.story.tell(|| {
-        let client = world.processes.borrow()[world.running.get()].host.name.clone();
-        let logged = Logged::of(client, event);
-        let line = logged.to_string();
-        world.logs.borrow_mut().push(logged);
-        line
-    });
+    let Some(world) = current().filter(|it| it.logs.borrow().is_some()) else { return };
+    let client = world.processes.borrow()[world.running.get()].host.name.clone();
+    let logged = Logged::of(client, Duration::from_nanos(world.clock.now()), event);
+    world.story.tell(|| logged.to_string());
+    world.logs.borrow_mut().get_or_insert_default().push(logged);
 }
 
 impl Default for World {

@@ -478,6 +478,14 @@ impl Server {
         self.state().name.clone()
     }
 
+    /// The replicas that it lists and that still follow it, without migration tools.
+    pub(crate) fn listed_replicas(&self) -> Vec<Self> {
+        let state = self.state();
+        let listed = state.replication.replicas.iter().filter(|(_, it)| !it.has_left);
+        let servers = listed.map(|(id, _)| Self::of(&self.world, *id));
+        servers.filter(|it| !it.state().settings.is_tool).collect()
+    }
+
     pub(crate) fn state(&self) -> Ref<'_, Redis> {
         Ref::map(self.world.datacenter.borrow(), |it| &it.servers[self.id])
     }

@@ -6,6 +6,7 @@ use tenure::{Lease, LossReason, Token};
 use tenure_core::Share;
 
 use super::breach::Breach;
+use crate::server::ServerId;
 
 /// What clients report about their holds, for the invariants.
 #[derive(Debug, Default)]
@@ -38,6 +39,8 @@ pub(super) struct Claims {
     pub(super) impatient: Option<String>,
     /// Since when each of these tokens has had two entries in a queue.
     pub(super) queued_twice: BTreeMap<String, Duration>,
+    /// The failovers of a plan with changing replicas.
+    pub(super) promotions: Vec<Promotion>,
     /// The first broken rule that a caller or the operator has met.
     pub(super) noticed: Option<Breach>,
 }
@@ -96,4 +99,13 @@ pub(super) struct Detached {
     pub(super) token: Token,
     /// Its TTL ends no earlier, since it counts from a moment within the call.
     pub(super) until: u64,
+}
+
+/// A replica has taken the place of its primary.
+#[derive(Debug)]
+pub(super) struct Promotion {
+    pub(super) at: Duration,
+    pub(super) former: ServerId,
+    /// The replica's address, under which the former primary has listed it.
+    pub(super) replica: String,
 }

@@ -43,6 +43,11 @@ pub(super) fn at_each_moment(stage: &Stage) -> Option<Breach> {
     first(rules, stage).or_else(|| first(&AT_EACH_MOMENT, stage)).or(noticed)
 }
 
+/// Whether a failover that loses writes can cause this breach.
+pub(super) fn is_loss(breach: &Breach) -> bool {
+    breach.rule() == GUARDED_DATA || WITHOUT_LOST_WRITES.iter().any(|it| it.0 == breach.rule())
+}
+
 const AT_THE_END: [Rule; 4] = [
     ("no lost waiter", lost_waiter),
     ("a detached lease lasts", detached_lasts),

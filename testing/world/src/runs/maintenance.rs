@@ -1,6 +1,6 @@
 //! What operators and ordinary failures do to a deployment.
 
-use super::impairment::Impairment;
+use super::{impairment::Impairment, replica_events::Churn};
 use crate::{Setup, random::Draw};
 
 /// A deployment, and what is done to it.
@@ -9,6 +9,8 @@ pub(super) struct Maintenance {
     pub(super) setup: Setup,
     /// The address names only the first node or sentinel.
     pub(super) has_one_seed: bool,
+    /// The address has `?replicas=0`.
+    pub(super) ignores_replicas: bool,
     /// The lag of each server, for writes and for news.
     pub(super) lag_ms: u64,
     pub(super) steps: Vec<Step>,
@@ -34,11 +36,16 @@ pub(super) struct Step {
 }
 
 impl Maintenance {
-    /// Whether SAFETY promises one holder at a time: no failover can lose a grant.
+    /// Whether SAFETY promises one holder at a time: no failover can lose a grant. Among changing
+    /// replicas that depends on the course of the run, so `promotions.rs` judges each breach.
     pub(super) fn promises_one_holder(&self) -> bool {
         let is_acknowledged =
             matches!(self.setup, Setup::AcknowledgedCluster | Setup::AcknowledgedSentinel);
-        is_acknowledged || !self.may_lose_writes()
+        is_acknowledged || self.has_churn() || !self.may_lose_writes()
+    }
+
+    pub(super) fn has_churn(&self) -> bool {
+        self.steps.iter().any(|step| matches!(step.procedure, Procedure::Churn(_)))
     }
 
     /// `?replicas=N` does not protect releases from that.
@@ -98,6 +105,7 @@ pub(super) enum Procedure {
     RestartSentinels,
     /// The locks move to a new server, and all but one of the sentinels are told by `MONITOR`.
     MonitorAnew,
+    Churn(Churn),
 }
 
 impl Procedure {
@@ -148,7 +156,7 @@ impl Procedure {
         match self {
             // The old primary goes on taking writes.
             Self::FailOver { is_by_sentinels } => is_by_sentinels,
-            Self::MonitorAnew => true,
+            Self::MonitorAnew | Self::Churn(_) => true,
             Self::Crash { .. } | Self::ReuseAddress | Self::RestartSentinels => lag_ms > 0,
             _ => false,
         }

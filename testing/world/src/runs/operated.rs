@@ -42,6 +42,7 @@ impl Plan {
         let mut maintenance = Maintenance {
             setup,
             has_one_seed: draw.chance(30),
+            ignores_replicas: false,
             lag_ms: if draw.chance(50) { draw.spread(300) } else { 0 },
             steps: (0..draw.between(1, 3)).map(|_| step(draw)).collect(),
             standby: draw.one_of(&[
@@ -119,6 +120,7 @@ pub(super) fn shares_in_migrations(seed: u64, draw: &mut Draw) -> Plan {
     let maintenance = Maintenance {
         setup: Setup::Cluster,
         has_one_seed: false,
+        ignores_replicas: false,
         lag_ms: 0,
         steps: (0..draw.between(1, 3)).map(|_| step(draw)).collect(),
         standby: Standby::Idle,

@@ -26,7 +26,7 @@ pub(super) struct Operator {
     pub(super) claims: Rc<RefCell<Claims>>,
 }
 
-async fn sleep(ms: u64) {
+pub(super) async fn sleep(ms: u64) {
     crate::sleep(Duration::from_millis(ms)).await;
 }
 
@@ -149,6 +149,7 @@ impl Operator {
                 sleep(3_000).await;
                 routes.iter().for_each(crate::Route::heal);
             }
+            (Procedure::Churn(churn), _) => self.churn(&primary, churn).await,
             (_, Parts::Cluster(cluster)) => self.in_cluster(cluster, procedure, key).await,
             (_, Parts::Sentinels(group)) => under_sentinels(group, procedure).await,
             _ => unreachable!("{procedure:?} needs replicas"),
@@ -291,7 +292,7 @@ async fn under_sentinels(group: &SentinelGroup, procedure: Procedure) {
     }
 }
 
-fn crash(server: &Server, loses_host: bool) {
+pub(super) fn crash(server: &Server, loses_host: bool) {
     if loses_host {
         server.unplug();
     }
@@ -305,7 +306,7 @@ async fn restart_empty(server: &Server, down_ms: u64) {
 }
 
 /// The cluster elects a replica, and the operator gives that a replica of its own.
-async fn replace_dead(cluster: &Cluster, dead: &Server, successor: &Server) {
+pub(super) async fn replace_dead(cluster: &Cluster, dead: &Server, successor: &Server) {
     cluster.declare_failed(dead);
     // A replica waits at least half a second before it asks for votes.
     sleep(700).await;

@@ -6,6 +6,7 @@ use super::{
     breach::Breach,
     invariants,
     plan::Plan,
+    promotions,
     stage::{Caller, Stage},
 };
 
@@ -23,6 +24,9 @@ pub struct Run {
     pub batches: usize,
     /// The number of confirmed commits.
     pub commits: usize,
+    /// The number of failovers among changing replicas; `None` if one of them was free to lose
+    /// writes.
+    pub protected_promotions: Option<usize>,
     /// What happened; empty unless it was asked for.
     pub story: Vec<String>,
     last_grant: Duration,
@@ -58,6 +62,8 @@ impl Plan {
 
 fn run(mut stage: Stage) -> Run {
     let breach = first_breach(&mut stage);
+    let protected_promotions = promotions::protected(&stage);
+    let breach = breach.filter(|it| protected_promotions.is_some() || !invariants::is_loss(it));
     let holds = stage.claims.borrow().all.len();
     let last_grant =
         Duration::from_nanos(stage.claims.borrow().all.last().map_or(0, |it| it.acquired));
@@ -72,6 +78,7 @@ fn run(mut stage: Stage) -> Run {
             .ledgers
             .as_ref()
             .map_or(0, |it| it.confirmed(0).len() + it.confirmed(1).len()),
+        protected_promotions,
         story: state.story.lines(),
         last_grant,
         longest_release: stage.claims.borrow().longest_release,

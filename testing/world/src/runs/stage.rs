@@ -52,6 +52,9 @@ impl Caller {
 impl Stage {
     pub(super) fn new(plan: &Plan, tells_story: bool) -> Self {
         let world = World::with(plan.seed, Latency::Seeded(plan.seed, tail(plan)), tells_story);
+        if plan.maintenance.as_ref().is_some_and(Maintenance::has_churn) {
+            world.keep_logs();
+        }
         let deployment = plan.maintenance.as_ref().map(|it| deploy(&world, it));
         let (servers, url) = match (&plan.maintenance, &deployment) {
             (Some(maintenance), Some(deployment)) => (Vec::new(), address(maintenance, deployment)),
@@ -178,13 +181,16 @@ fn deploy(world: &World, maintenance: &Maintenance) -> Deployment {
 
 /// The address of a deployment, perhaps with only the first of its seeds.
 fn address(maintenance: &Maintenance, deployment: &Deployment) -> String {
-    let url = deployment.url();
+    let mut url = deployment.url().to_owned();
+    if maintenance.ignores_replicas {
+        url += if url.contains('?') { "&replicas=0" } else { "?replicas=0" };
+    }
     let has_seeds = matches!(deployment.parts, Parts::Cluster(_) | Parts::Sentinels(_));
     match url.split_once(',') {
         Some((first, others)) if has_seeds && maintenance.has_one_seed => {
             first.to_owned() + others.find('?').map_or("", |query| &others[query..])
         }
-        _ => url.to_owned(),
+        _ => url,
     }
 }
 

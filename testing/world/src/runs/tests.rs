@@ -9,7 +9,9 @@ use tenure_core::Share;
 use tenure_testkit::{scale, soak_seed};
 
 use super::{
-    Run, crossings, crowds, minority, operated,
+    Run, crossings, crowds,
+    ledger::GUARDED_DATA,
+    minority, operated,
     plan::{ClientPlan, Plan, PlannedFault, PlannedFaultKind, PlannedHold, stopped_waiters},
     sharing,
 };
@@ -65,6 +67,33 @@ fn holders_that_read_and_commit_break_no_rule() {
     let plans = seeds(300).flat_map(|seed| [Plan::random(seed), Plan::with_maintenance(seed)]);
     let commits: usize = plans.filter_map(|it| it.with_data()).map(|it| sound(&it).commits).sum();
     assert!(commits > 10 * seeds(300).count(), "{commits}");
+}
+
+#[test]
+fn a_failover_to_a_replica_that_all_clients_count_loses_nothing() {
+    let runs: Vec<_> = seeds(240).map(|seed| sound(&Plan::with_churn(seed))).collect();
+    let promotions: usize = runs.iter().filter_map(|run| run.protected_promotions).sum();
+    assert!(2 * promotions > runs.len(), "{promotions} in {} runs", runs.len());
+}
+
+/// So the plans with changing replicas reach failovers that lose writes unless clients wait.
+#[test]
+fn the_same_failovers_lose_commits_and_grants_with_replicas_0() {
+    let mut missing = BTreeSet::from(["exclusion", GUARDED_DATA]);
+    for seed in 0..100 {
+        let mut plan = Plan::with_churn(seed);
+        plan.maintenance.iter_mut().for_each(|it| it.ignores_replicas = true);
+        if let Some(breach) = plan.run().breach
+            && missing.contains(breach.rule())
+            && sound(&Plan::with_churn(seed)).protected_promotions.is_some()
+        {
+            missing.remove(breach.rule());
+        }
+        if missing.is_empty() {
+            return;
+        }
+    }
+    panic!("no plan breaks {missing:?}");
 }
 
 /// Its renewals wait for replicas, so no request opens the connection that tracks keys.
