@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/tenure/internal/clock"
+	"example.com/tenure/internal/transport"
 	"example.com/tenure/internal/wire"
 )
 
@@ -50,7 +51,15 @@ type Guard struct {
 	maxHold time.Duration
 	// renewAt is when the next renewal is due. It is set to the constant never while a renewal is under way, and with
 	// ManualRenewal.
-	renewAt clock.Instant
+	renewAt    clock.Instant
+	isRenewing bool
+	// isInDoubt says that the server may have restarted since the last renewal began, so that the next is due at once.
+	isInDoubt bool
+	// watchAt is when the lease begins to watch its primary for a restart. It is never once isWatching is set, and for a
+	// lease that needs no watch.
+	watchAt    clock.Instant
+	isWatching bool
+	watch      transport.Watch
 	// fenceDue is the time from which the next renewal also extends the fence key.
 	fenceDue clock.Instant
 	// longestTTL is the longest TTL that was requested for this lease, which bounds how long its key can last.
@@ -75,6 +84,7 @@ func newGuard(ctx context.Context, granted *grant, began time.Duration) *Guard {
 	release.requested = sent
 	lock := release.lock
 	options := lock.options
+	now := clock.Now()
 	g := &Guard{
 		lock:         lock,
 		release:      release,
@@ -89,7 +99,8 @@ func newGuard(ctx context.Context, granted *grant, began time.Duration) *Guard {
 		renewAt:      nextRenewal(sent, options.TTL),
 		fenceDue:     sent.Add(fenceInterval),
 		longestTTL:   options.TTL,
-		lastRequest:  clock.Now(),
+		lastRequest:  now,
+		watchAt:      lock.watchTime(now),
 	}
 	if options.ManualRenewal {
 		g.renewAt = never
@@ -345,6 +356,7 @@ func (g *Guard) finish(why error) {
 		return
 	}
 	g.loss = g.lock.failure("holding", ErrLost, why)
+	g.watch.End(watcher{g})
 	for _, cancel := range g.cancels {
 		cancel(g.loss)
 	}

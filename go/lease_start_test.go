@@ -24,6 +24,8 @@ func TestALateRenewalCountsFromItsRequest(t *testing.T) {
 	everywhere(t, func(w *world) {
 		u := w.user()
 		guard := w.hold(u.lock)
+		// Let the watch begin, or its first request could keep the connection from the renewal.
+		time.Sleep(2 * watchAfter)
 		sent := make(chan time.Time, 1)
 		u.set(each(wire.RenewScript, func(command) verdict {
 			if u.count(wire.RenewScript) > 1 {

@@ -142,6 +142,8 @@ func TestMetricsCountEachLossOnce(t *testing.T) {
 func TestMetricsCountAnOutage(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		m := w.metered(Options{TTL: ttl})
+		// Leave no room for a subscription, whose end would cause further renewals at random intervals.
+		m.primary.MaxConnections = 3
 		guard := w.hold(m.lock)
 		m.set(first(wire.RenewScript, silence))
 		time.Sleep(ttl / 2)

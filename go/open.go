@@ -36,7 +36,8 @@ import (
 //   - MaxActiveConns and PoolSize, which limit the connections that carry requests to a primary;
 //     waiters have one more, and [Data] as many again, up to 32.
 //     With fewer than three, or four in a cluster, acquisitions can delay
-//     releases or renewals. [OpenLike] and [OpenURL] ignore both, since they describe your own pool.
+//     releases or renewals. A long hold needs one more to notice a restart of the server at once.
+//     [OpenLike] and [OpenURL] ignore both, since they describe your own pool.
 //
 // It ignores the other options for pools and pipelines. It ignores timeouts, retries and Limiter, since
 // the TTL sets each request's timeout, and the client decides what to retry. It finds the primaries

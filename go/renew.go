@@ -15,19 +15,32 @@ import (
 func (g *Guard) onTimer() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	if clock.Now() >= g.watchAt {
+		g.watchPrimary(g.release.requested)
+	}
+	g.renewIfDue()
+}
+
+// renewIfDue is onTimer without the start of the watch. The caller holds g.mu.
+func (g *Guard) renewIfDue() {
 	if g.checkClock() != nil {
 		return
 	}
-	if clock.Now() >= g.renewAt {
+	if clock.Now() >= g.renewAt || g.isInDoubt && !g.isRenewing {
 		g.renewAt = never
+		g.isRenewing = true
+		g.isInDoubt = false
 		g.lock.client.tasks.Start(g.renew)
 	}
 	g.setTimer()
 }
 
-func (g *Guard) nextEvent() clock.Instant { return min(g.renewAt, g.trustedUntil, g.holdEnd) }
+func (g *Guard) nextEvent() clock.Instant {
+	return min(g.renewAt, g.watchAt, g.trustedUntil, g.holdEnd)
+}
 
-// setTimer sets the timer to the next renewal or the end of the lease, whichever comes first. The caller holds g.mu.
+// setTimer sets the timer to the next renewal, the watch or the end of the lease, whichever is first. The caller holds
+// g.mu.
 func (g *Guard) setTimer() {
 	if g.loss == nil {
 		g.timer.Reset(clock.Until(g.nextEvent()))
@@ -35,12 +48,17 @@ func (g *Guard) setTimer() {
 }
 
 func (g *Guard) renew() {
-	ttl := g.lock.options.TTL
+	options := &g.lock.options
+	ttl := options.TTL
 	sent := clock.Now()
 	g.mu.Lock()
+	if options.ManualRenewal {
+		// A fixed lease is only checked, so ask for no more than it has left.
+		ttl = max(time.Millisecond, time.Duration(g.trustedUntil-sent).Truncate(time.Millisecond))
+	}
 	// Leave the fence key out after a failure. While a slot migrates, a cluster may refuse a script with two keys, and
 	// accept a script with one.
-	withFence := sent >= g.fenceDue && g.failure == nil
+	withFence := sent >= g.fenceDue && g.failure == nil && !options.ManualRenewal
 	g.mu.Unlock()
 
 	failure := g.raiseTTL(g.values, ttl, withFence)
@@ -59,13 +77,23 @@ func (g *Guard) renew() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.failure = failure
-	g.renewAt = nextRenewal(sent, ttl)
+	g.isRenewing = false
 	if failure != nil {
-		g.renewAt = failedAt.Add(jittered(min(ttl/10, maxRenewalPause)))
-	} else if withFence {
+		g.renewAt = failedAt.Add(jittered(min(options.TTL/10, maxRenewalPause)))
+		g.renewIfDue()
+		return
+	}
+	if !options.ManualRenewal {
+		g.renewAt = nextRenewal(sent, ttl)
+	}
+	if withFence {
 		g.fenceDue = sent.Add(fenceInterval)
 	}
-	g.setTimer()
+	if g.isWatching {
+		// The key may have another primary by now.
+		g.watchPrimary(sent)
+	}
+	g.renewIfDue()
 }
 
 func (g *Guard) reportFailedRenewal(failure error) {

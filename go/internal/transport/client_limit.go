@@ -8,6 +8,7 @@ import "time"
 // maxclients. took is how long that refusal has taken. A distant server counts as full for longer, or renewals would
 // spend much of their time on connections that are refused.
 func (n *node) noteClientLimit(took time.Duration) {
+	n.yieldWatch()
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.clientLimitEnd = time.Now().Add(clientLimitTimeout + openingTrips*min(took, clientLimitTimeout))
@@ -34,6 +35,7 @@ func (n *node) mustShare() bool {
 // closeSpare closes all idle connections for lock requests except one, to make room at the server for a guarded call. A
 // holder cannot finish its work without that call.
 func (n *node) closeSpare() {
+	n.yieldWatch()
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.closeLanesUnusedFor(0)

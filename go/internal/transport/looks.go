@@ -44,14 +44,20 @@ func newLookAtReplicas(ctx context.Context) *redis.Cmd {
 
 // greet logs in, with a first look, and returns the reply to HELLO.
 func (c *connection) greet(ctx context.Context) (*redis.Cmd, error) {
-	if t := c.node.transport; t.AcceptsEviction && !t.CountsReplicas {
-		return c.server.Hello(ctx, nil)
-	}
+	t := c.node.transport
 	look := newLook(ctx)
+	if t.AcceptsEviction && !t.CountsReplicas {
+		if t.IsVoter {
+			return c.server.Hello(ctx, nil)
+		}
+		// Only the run ID is needed.
+		look = redis.NewCmd(ctx, "info", "server")
+	}
 	sent := clock.Now()
 	hello, err := c.server.Hello(ctx, look)
 	if err == nil && !wire.ReadGreeting(hello.Val()).IsReplica {
 		c.node.recordLook(sent, look)
+		c.node.recordInstance(look.Val())
 	}
 	return hello, err
 }

@@ -13,9 +13,12 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-// subscription is the state of the waiters' channel at one primary.
+// subscription is the state of the waiters' channel at one primary. Holders use its connection too, to notice a restart.
 type subscription struct {
 	isListening atomic.Bool
+	// hasWaiters says that a waiter has ever asked for the subscription. Until then attempts carry no queue entry, which
+	// would only make a free lock dearer.
+	hasWaiters atomic.Bool
 	// end cancels the subscription. It is set only while the server has confirmed the subscription, so a non-nil value
 	// also means that messages can arrive.
 	end atomic.Pointer[context.CancelCauseFunc]
@@ -49,11 +52,20 @@ func (t *Transport) ListenFor(key string) bool {
 	if primary == nil {
 		return false
 	}
-	primary.subscription.wasUsed.Store(true)
-	if !primary.subscription.isListening.Swap(true) {
-		t.tasks.Start(primary.listen)
+	s := &primary.subscription
+	s.wasUsed.Store(true)
+	if !s.hasWaiters.Swap(true) && s.mayQueue() {
+		// Holders have subscribed before, so no change will wake the first waiter.
+		t.Subscriber.SubscriptionChanged()
 	}
-	return primary.subscription.end.Load() != nil
+	primary.startListening()
+	return s.end.Load() != nil
+}
+
+func (n *node) startListening() {
+	if !n.subscription.isListening.Swap(true) {
+		n.transport.tasks.Start(n.listen)
+	}
 }
 
 // MayQueue reports whether a waiter should join the queue of this key now. The scripts skip a waiter whose channel has
@@ -61,25 +73,32 @@ func (t *Transport) ListenFor(key string) bool {
 // the waiter then joins and polls.
 func (t *Transport) MayQueue(key string) bool {
 	primary := t.directory.primaryOf(key)
-	return primary != nil && (primary.subscription.end.Load() != nil || primary.subscription.hasFailed.Load())
+	return primary != nil && primary.subscription.mayQueue()
 }
 
-// listen serves one subscription until it fails. The next attempt of any waiter begins another one.
+func (s *subscription) mayQueue() bool {
+	return s.hasWaiters.Load() && (s.end.Load() != nil || s.hasFailed.Load())
+}
+
+// listen serves one subscription until it fails. The next attempt of any waiter begins another one, and so do the
+// holders after a pause.
 func (n *node) listen() {
 	s := &n.subscription
 	ctx, end := context.WithCancelCause(n.ctx)
+	began := time.Now()
 	end(n.receive(ctx, end))
 	if n.ctx.Err() != nil {
 		return
 	}
 	err := context.Cause(ctx)
 	wasSubscribed := s.end.Swap(nil) != nil
-	if wasSubscribed || s.pause == 0 {
+	if s.hasWaiters.Load() && (wasSubscribed || s.pause == 0) {
 		n.transport.Logger.Debug("tenure: waiters poll until they are subscribed again", "error", err)
 	}
 	// Treat an unanswered subscription as failed only the second time in a row, since this process may just have been
 	// frozen. After a failure, waiters join the queue unsubscribed, so the scripts skip them and they lose their order.
 	isSilent := !wasSubscribed && errors.Is(err, errSilent)
+	n.noteUnsubscribed(err, isSilent, time.Since(began))
 	hasFailed := !wasSubscribed && (!isSilent || s.wasSilent)
 	s.wasSilent = isSilent
 	hadFailed := s.hasFailed.Swap(hasFailed)
@@ -92,6 +111,7 @@ func (n *node) listen() {
 	s.pause = min(max(minSubscribePause, s.pause*3/2), maxSubscribePause)
 	n.transport.sleep(s.pause)
 	s.isListening.Store(false)
+	n.resumeWatch()
 }
 
 func (n *node) receive(ctx context.Context, end context.CancelCauseFunc) error {
@@ -110,6 +130,7 @@ func (n *node) receive(ctx context.Context, end context.CancelCauseFunc) error {
 		case *redis.Subscription:
 			if n.subscription.end.Swap(&end) == nil {
 				t.Subscriber.SubscriptionChanged()
+				n.noteSubscribed()
 			}
 		}
 		if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {

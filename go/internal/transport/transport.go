@@ -28,6 +28,7 @@ type Config struct {
 	Replicas       int
 	CountsReplicas bool
 	// MaxConnections limits the connections that carry attempts, releases and renewals to one primary, taken together.
+	// A subscription that holders begin counts too.
 	MaxConnections int
 	// MaxGuardedCalls limits the reads and commits at one primary, taken together. With zero, the limit follows the
 	// distance.

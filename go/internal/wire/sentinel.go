@@ -3,6 +3,7 @@ package wire
 import (
 	"net"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -86,6 +87,16 @@ func readMonitored(reply any) Monitored {
 
 // ReadRunID reads the reply to INFO server. It returns nothing if the server does not show its run id.
 func ReadRunID(reply any) string { return InfoField(reply, "run_id") }
+
+// ReadLeastUptime returns how long the server has surely run, by its reply to INFO server. The server subtracts two
+// times in whole seconds, so it may report almost a second too much.
+func ReadLeastUptime(reply any) time.Duration {
+	seconds, err := strconv.ParseInt(InfoField(reply, "uptime_in_seconds"), 10, 32)
+	if err != nil {
+		return 0
+	}
+	return time.Duration(max(0, seconds-1)) * time.Second
+}
 
 // IsSwitchOf reports whether a message on +switch-master is about the primary with this name.
 func IsSwitchOf(masterName, payload string) bool { return strings.HasPrefix(payload, masterName+" ") }
