@@ -35,6 +35,9 @@ impl Redis {
             lines.push(format!("redis_version:{VERSION}"));
             lines.push(format!("redis_mode:{}", self.mode()));
             lines.push(format!("run_id:{}", self.run_id));
+            // Like a real server, subtract two readings of the wall clock in whole seconds.
+            let [started, now] = [self.started_us, self.wall_us()].map(|us| us / 1_000_000);
+            lines.push(format!("uptime_in_seconds:{}", i128::from(now) - i128::from(started)));
         }
         if wants("memory") {
             let (limit, policy) = match self.settings.eviction {

@@ -115,6 +115,8 @@ pub(crate) struct Redis {
     pub(crate) busy_time: Nanos,
     ids_drawn: u64,
     pub(crate) run_id: String,
+    /// Its wall clock at its last start.
+    started_us: u64,
     /// What has arrived while it is frozen or busy, with the times of sending.
     inbox: VecDeque<(ConnectionId, Packet, Nanos)>,
     sessions: BTreeMap<ConnectionId, Session>,
@@ -153,6 +155,7 @@ impl Redis {
             busy_time: 0,
             ids_drawn: 0,
             run_id: String::new(),
+            started_us: 0,
             inbox: VecDeque::new(),
             sessions: BTreeMap::new(),
             last_client_id: 0,
@@ -176,6 +179,7 @@ impl Redis {
     pub(crate) fn start(&mut self) {
         self.is_up = true;
         self.run_id = self.new_id();
+        self.started_us = self.wall_us();
         let primary = self.replication.primary;
         self.replication = Replication::default();
         self.replication.primary = primary;

@@ -86,6 +86,12 @@ pub(in crate::engine) async fn until_settled<P: Acquiring>(
                 Retry::ANEW
             }
             Decision::Retry(retry) => retry,
+            Decision::Postpone(until) => {
+                contact.record_answer();
+                // Boxed, since this wait is rare, and each waiter's future must stay small.
+                Box::pin(protocol.context().timers.sleep_until(until)).await;
+                continue;
+            }
             Decision::GiveUp(held) => {
                 caller.handle_failure(&mut progress);
                 // Find out whether this client itself holds the lock. A call that does not wait

@@ -46,6 +46,8 @@
 //!   `READONLY`, a new connection sends the refused requests again, once.
 //! * A server that evicts keys grants a lock that is held. So the link looks at `INFO`, and refuses
 //!   new acquisitions while there is evidence of that (`link/looks.rs`).
+//! * A server that has restarted may grant a lock whose holder has not noticed that yet. So the
+//!   engine postpones its grants for a second (`node/instance.rs`).
 //! * A primary that is cut off accepts writes that a failover discards. So its replicas must confirm
 //!   each one (`replicas.rs`). If they are gone or silent, the link that waits for them reconnects,
 //!   and if it then meets another server, so does the other link.

@@ -16,6 +16,7 @@ mod plain_lock;
 mod releases;
 mod renewals;
 mod repeated_releases;
+mod restarts;
 mod revalidation;
 mod stopped;
 mod validity;

@@ -41,7 +41,8 @@ fn at(ms: u64) -> Timestamp {
 
 fn runs(node: &Known, id: &str, is_later: bool) {
     let id = Some(id.into()).filter(|_| !id.is_empty());
-    node.instance.replace(Some(Rc::new(ServerInstance { id, is_later })));
+    let grace_end = Timestamp::default();
+    node.instance.replace(Some(Rc::new(ServerInstance { id, is_later, grace_end })));
 }
 
 /// Why the node is ineligible at second `now` for a lock with a TTL of up to `longest` seconds.

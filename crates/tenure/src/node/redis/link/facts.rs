@@ -310,9 +310,9 @@ impl ServerFacts {
     }
 
     /// Records that a server instance has accepted a connection.
-    pub(super) fn record_instance(&mut self, info: &ServerInfo) {
+    pub(super) fn record_instance(&mut self, now: Timestamp, info: &ServerInfo) {
         self.last_error = None;
-        self.instance = Some(ServerInstance::met(info, self.instance.as_ref()));
+        self.instance = Some(ServerInstance::met(now, info, self.instance.as_ref()));
     }
 
     pub(super) fn record_failure(&mut self, now: Timestamp, error: NodeError) {

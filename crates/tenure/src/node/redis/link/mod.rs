@@ -866,7 +866,7 @@ impl<'a> OpenLink<'a> {
 
     /// Records that the server has accepted the connection.
     fn accept(&mut self) {
-        self.link.facts.record_instance(self.session.greeting.server_info());
+        self.link.facts.record_instance(self.now, self.session.greeting.server_info());
         self.link.notify(Notice::StatusChanged);
         self.session.accepted = Some(self.now);
         if !mem::take(&mut self.link.is_following)
