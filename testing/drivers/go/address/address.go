@@ -59,14 +59,14 @@ func Options(address string) redis.UniversalOptions {
 	return options
 }
 
-// Replicas is the setting of that name, which go-redis's options lack, or zero.
-func Replicas(address string) int {
+// Replicas returns the setting of that name, which go-redis's options lack, and whether the address has it.
+func Replicas(address string) (count int, isSet bool) {
 	_, query, _ := strings.Cut(address, "?")
 	settings, err := url.ParseQuery(query)
 	if err != nil {
 		log.Fatal(err)
 	}
-	return number(settings, "replicas")
+	return number(settings, "replicas"), settings.Has("replicas")
 }
 
 // The setting with this name, or zero.

@@ -61,7 +61,11 @@ var quiet = tenure.WithLogger(slog.New(slog.DiscardHandler))
 
 // The settings of an address that go-redis's options lack.
 func clientOptions(url string) []tenure.ClientOption {
-	return []tenure.ClientOption{quiet, tenure.WithReplicas(address.Replicas(url))}
+	options := []tenure.ClientOption{quiet}
+	if count, isSet := address.Replicas(url); isSet {
+		options = append(options, tenure.WithReplicas(count))
+	}
+	return options
 }
 
 type order struct {

@@ -45,8 +45,11 @@ func main() {
 	if os.Args[3] == "set_nx" {
 		keepSellingBySetNX(shop.(plainShop), ttl)
 	}
-	quiet := tenure.WithLogger(slog.New(slog.DiscardHandler))
-	client, err := tenure.Open(address.Options(os.Args[1]), quiet, tenure.WithReplicas(address.Replicas(os.Args[1])))
+	options := []tenure.ClientOption{tenure.WithLogger(slog.New(slog.DiscardHandler))}
+	if count, isSet := address.Replicas(os.Args[1]); isSet {
+		options = append(options, tenure.WithReplicas(count))
+	}
+	client, err := tenure.Open(address.Options(os.Args[1]), options...)
 	must(err)
 	lock := client.Lock(lockKey, tenure.Options{TTL: ttl})
 	ctx := context.Background()
