@@ -76,7 +76,7 @@ class Worker:
         done = now() + turn.hold
         self._count("read", turn, token)
         # Beside the hold, so that a silent server delays none of its records.
-        reading = asyncio.create_task(read_fenced(turn, guard))
+        reading = asyncio.create_task(self._read_fenced(turn, guard))
         while now() < done and not over.is_set() and not resign.is_set():
             step = min(STEP, (done - now()) / 1e6)
             if turn.style == "OneStep":
@@ -98,12 +98,45 @@ class Worker:
             self._count("write", turn, token)
         count = await reading
         if is_held and count is not None:
-            await commit_fenced(turn, guard, count + 1)
+            await self._commit_fenced(turn, guard, token, count + 1)
         try:
             await guard.release()
         except tenure.Error as error:
             if is_held:
                 self._record("Error", text=str(error))
+
+    async def _read_fenced(self, turn: Turn, guard: Guard | SetGuard) -> int | None:
+        """None if this turn does not count on the lock's own servers, or the read has failed."""
+        if not turn.counts or not settings["guarded_ports"]:
+            return None
+        try:
+            reading = guard.data.read("GET", f"{turn.key}:fenced")
+            count = await asyncio.wait_for(reading, counter_limit(turn))
+        except (tenure.Error, asyncio.TimeoutError) as error:
+            self._audit(turn, "Error", text=str(error))
+            return None
+        return int(count or 0)
+
+    async def _commit_fenced(
+        self, turn: Turn, guard: Guard | SetGuard, token: int, count: int
+    ) -> None:
+        """Also counts the commit, in the same step. Whatever the outcome, the counts must agree."""
+        writes: list[tuple[str | int, ...]] = [
+            ("SET", f"{turn.key}:fenced", count),
+            ("INCR", f"{turn.key}:accepted"),
+        ]
+        if turn.is_audited:
+            writes.append(("SADD", f"{turn.key}:commits", token))
+        try:
+            await asyncio.wait_for(guard.data.commit(writes), counter_limit(turn))
+        except (tenure.Error, asyncio.TimeoutError) as error:
+            self._audit(turn, "Error", text=str(error))
+        else:
+            self._audit(turn, "Commit", key=turn.key, token=token)
+
+    def _audit(self, turn: Turn, event: str, **fields: object) -> None:
+        if turn.is_audited:
+            self._record(event, **fields)
 
     async def _observe(self, turn: Turn) -> None:
         async for leader in client.election(turn.key).observe():
@@ -144,24 +177,9 @@ async def acquire(turn: Turn, wait: float | None) -> Guard | SetGuard:
     return await lock.acquire(wait=wait)
 
 
-async def read_fenced(turn: Turn, guard: Guard | SetGuard) -> int | None:
-    """None if this turn does not count on the lock's own servers, or the read has failed."""
-    if not turn.counts or not settings["guarded_ports"]:
-        return None
-    try:
-        count = await asyncio.wait_for(guard.data.read("GET", f"{turn.key}:fenced"), COUNTER_LIMIT)
-    except (tenure.Error, asyncio.TimeoutError):
-        return None
-    return int(count or 0)
-
-
-async def commit_fenced(turn: Turn, guard: Guard | SetGuard, count: int) -> None:
-    """Also counts the commit, in the same step. Whatever the outcome, the two keys must agree."""
-    with suppress(tenure.Error, asyncio.TimeoutError):
-        committing = guard.data.commit(
-            [("SET", f"{turn.key}:fenced", count), ("INCR", f"{turn.key}:accepted")]
-        )
-        await asyncio.wait_for(committing, COUNTER_LIMIT)
+def counter_limit(turn: Turn) -> float | None:
+    """The time for a read or a commit. In an audited turn, only the client limits the call."""
+    return None if turn.is_audited else COUNTER_LIMIT
 
 
 def end_of_validity(guard: Guard | SetGuard) -> int:

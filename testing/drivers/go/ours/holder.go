@@ -42,6 +42,7 @@ type turn struct {
 	Wait        *int64
 	Hold, Rest  int64
 	Counts      bool
+	IsAudited   bool `json:"is_audited"`
 }
 
 // Starts workers until the input ends, and then lets them finish their waits.
@@ -247,7 +248,7 @@ func (w worker) hold(t turn, guard *tenure.Guard, release func(context.Context) 
 		w.count("write", t, guard)
 	}
 	if count, hasRead := <-reading; hasRead && writes {
-		commitFenced(t, guard, count+1)
+		w.commitFenced(t, guard, count+1)
 	}
 	if err := release(context.Background()); err != nil && loss == nil {
 		w.record(now(), "Error", fields{"text": err.Error()})

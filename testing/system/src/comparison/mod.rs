@@ -29,8 +29,8 @@ struct Library {
 enum Driver {
     Peer(Peer),
     Own(OwnClient),
-    /// With `replicas=1`, and so only in the failover.
-    Replicated(OwnClient),
+    /// With `replicas=0`, and so only in the failover.
+    Unreplicated(OwnClient),
 }
 
 const LIBRARIES: [Library; 11] = [
@@ -42,13 +42,13 @@ const LIBRARIES: [Library; 11] = [
     Library::new("tenure, Rust", Driver::Own(OwnClient::Rust), Probe::Check),
     Library::new("tenure, Python", Driver::Own(OwnClient::Python), Probe::Check),
     Library::new("tenure, Go", Driver::Own(OwnClient::Go), Probe::Check),
-    Library::new("tenure, Rust, `replicas=1`", Driver::Replicated(OwnClient::Rust), Probe::Check),
+    Library::new("tenure, Rust, `replicas=0`", Driver::Unreplicated(OwnClient::Rust), Probe::Check),
     Library::new(
-        "tenure, Python, `replicas=1`",
-        Driver::Replicated(OwnClient::Python),
+        "tenure, Python, `replicas=0`",
+        Driver::Unreplicated(OwnClient::Python),
         Probe::Check,
     ),
-    Library::new("tenure, Go, `replicas=1`", Driver::Replicated(OwnClient::Go), Probe::Check),
+    Library::new("tenure, Go, `replicas=0`", Driver::Unreplicated(OwnClient::Go), Probe::Check),
 ];
 
 impl Library {
@@ -60,14 +60,14 @@ impl Library {
         !matches!(self.driver, Driver::Peer(peer) if peer.name != REDISSON_FENCED.name)
     }
 
-    fn needs_replica(self) -> bool {
-        matches!(self.driver, Driver::Replicated(_))
+    fn ignores_replicas(self) -> bool {
+        matches!(self.driver, Driver::Unreplicated(_))
     }
 
     fn name_and_command(self, python: &Path) -> Result<(&'static str, Command), Trouble> {
         match self.driver {
             Driver::Peer(peer) => Ok((peer.name, peer.command())),
-            Driver::Own(own) | Driver::Replicated(own) => Ok((own.name(), own.command(python)?)),
+            Driver::Own(own) | Driver::Unreplicated(own) => Ok((own.name(), own.command(python)?)),
         }
     }
 }
@@ -89,7 +89,7 @@ pub fn run() -> Result<(), Trouble> {
     let mut trials = Vec::new();
     for fault in Fault::ALL {
         let mut libraries = LIBRARIES.to_vec();
-        libraries.retain(|library| fault == Fault::Failover || !library.needs_replica());
+        libraries.retain(|library| fault == Fault::Failover || !library.ignores_replicas());
         trials.extend(staggered(libraries, |library| Trial::prepare(fault, library, &python))?);
     }
     let (rows, delays): (Vec<_>, Vec<_>) = staggered(trials, Trial::run)?.into_iter().unzip();

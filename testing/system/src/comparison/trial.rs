@@ -66,7 +66,7 @@ impl Trial {
             Ok(program)
         };
         let url =
-            if library.needs_replica() { servers.url_with("replicas=1") } else { servers.url() };
+            if library.ignores_replicas() { servers.url_with("replicas=0") } else { servers.url() };
         let holder = match fault {
             Fault::LostReply | Fault::SilentServer => start(&proxy.url())?,
             _ => start(&url)?,

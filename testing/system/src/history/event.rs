@@ -1,5 +1,6 @@
 //! The lines of a history, and the file in which all processes of a run record them.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::Write;
 use std::path::Path;
@@ -47,6 +48,10 @@ pub enum Event {
     Renewal { worker: Worker, valid_until: Micros },
     /// A holder stops using the lock: before the release, or when it is told of a loss.
     End { worker: Worker, loss: Option<String> },
+    /// A commit under the hold with this fencing token was reported as stored.
+    Commit { worker: Worker, key: String, token: u64 },
+    /// The fencing tokens of the commits that the last primary has for a key.
+    Stored { key: String, tokens: BTreeSet<u64> },
     /// The worker's last hold has ended before its work was done, since its time ran out.
     Timeout { worker: Worker },
     /// This client is of the last release.
@@ -112,7 +117,7 @@ pub enum Effect {
     Pause,
     /// The client's process is killed, which ends its waits and holds.
     Kill,
-    /// Two holders, and fencing tokens that do not grow.
+    /// Two holders, fencing tokens that do not grow, and lost commits.
     DataLoss,
 }
 

@@ -8,7 +8,7 @@ mod rules;
 #[cfg(test)]
 mod tests;
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::path::Path;
 use std::{fmt, fs};
 
@@ -24,10 +24,13 @@ pub struct History {
     pub limits: Limits,
     pub waits: Vec<Wait>,
     pub holds: Vec<Hold>,
+    pub commits: Vec<Commit>,
     pub faults: Vec<Fault>,
     /// When the faults were over.
     pub finish: Option<Micros>,
     failures: Vec<Failure>,
+    /// The fencing tokens of each key's stored commits.
+    stored: HashMap<String, BTreeSet<u64>>,
     /// The entries that belong to no span.
     others: Vec<Entry>,
     /// The indices of the spans that have not ended.
@@ -83,6 +86,16 @@ pub struct Hold {
     first_valid_until: Option<Micros>,
 }
 
+/// A commit that a worker was told is stored.
+#[derive(Clone, Debug)]
+#[expect(missing_docs, reason = "as in the events")]
+pub struct Commit {
+    pub worker: Worker,
+    pub key: String,
+    pub token: u64,
+    pub at: Micros,
+}
+
 /// From a fault to its healing.
 #[derive(Clone, Debug)]
 #[expect(missing_docs, reason = "as in the events")]
@@ -132,9 +145,11 @@ impl History {
             limits,
             waits: Vec::new(),
             holds: Vec::new(),
+            commits: Vec::new(),
             faults: Vec::new(),
             finish: None,
             failures: Vec::new(),
+            stored: HashMap::new(),
             others: Vec::new(),
             waiting: HashMap::new(),
             holding: HashMap::new(),
@@ -183,6 +198,10 @@ impl History {
                 self.holds.get_mut(*self.holding.get(&worker)?)?.end = valid_until;
             }
             Event::End { worker, loss } => self.end_hold(worker, at, loss)?,
+            Event::Commit { worker, key, token } => {
+                self.commits.push(Commit { worker, key, token, at });
+            }
+            Event::Stored { key, tokens } => _ = self.stored.insert(key, tokens),
             Event::Timeout { worker } => {
                 self.holds.iter_mut().rfind(|hold| hold.worker == worker)?.timed_out = Some(at);
             }
@@ -268,6 +287,13 @@ impl History {
             .collect()
     }
 
+    /// The commits that were reported as stored, but that the last primary lacks.
+    fn lost_commits(&self) -> impl Iterator<Item = &Commit> {
+        self.commits.iter().filter(|commit| {
+            !self.stored.get(&commit.key).is_some_and(|tokens| tokens.contains(&commit.token))
+        })
+    }
+
     /// The term that runs at this time, if the observer shows it.
     #[must_use]
     pub fn leader_at(&self, at: Micros) -> Option<&Hold> {
@@ -287,6 +313,8 @@ impl History {
         let mut figures = Figures {
             faults: self.faults.len(),
             holds: self.holds.len(),
+            commits: self.commits.len(),
+            lost_commits: self.lost_commits().count(),
             overlaps: overlaps.len(),
             longest_overlap: lengths.max().unwrap_or(0),
             losses: self.holds.iter().filter(|hold| hold.loss.is_some()).count(),
@@ -322,6 +350,8 @@ impl Fault {
 pub struct Figures {
     pub faults: usize,
     pub holds: usize,
+    pub commits: usize,
+    pub lost_commits: usize,
     pub overlaps: usize,
     pub longest_overlap: Micros,
     pub losses: usize,
@@ -346,6 +376,10 @@ impl fmt::Display for Figures {
              errors; longest overlap {overlap:.2} s, wait {wait:.2} s, stall {stall:.2} s; \
              {lost_updates} lost updates, {lost_fenced_updates} with a fence, which refused or forgot \
              {refused_writes}"
-        )
+        )?;
+        if self.commits > 0 {
+            write!(f, "; {} of {} commits lost", self.lost_commits, self.commits)?;
+        }
+        Ok(())
     }
 }

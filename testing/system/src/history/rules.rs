@@ -59,6 +59,10 @@ pub enum Rule {
     Counters,
     /// A control has overlaps and loses updates, which shows that the run can see them.
     ControlFails,
+    /// There were commits, and the last primary has each that was reported as stored.
+    KeptCommits,
+    /// In a control, each client that has committed before the first fault loses a commit.
+    ControlLosesCommits,
     /// A writer held the lock, and shares held it together.
     Mixed,
     /// The observer shows terms in their order and with their values, and ends at the leader.
@@ -108,6 +112,22 @@ pub(super) struct Stall<'a> {
 }
 
 impl History {
+    /// Checks these rules.
+    ///
+    /// # Errors
+    /// With the number of violations, and the first of each rule.
+    pub fn judge(&self, rules: &[Rule]) -> Result<(), String> {
+        let mut violations = self.check(rules);
+        if violations.is_empty() {
+            return Ok(());
+        }
+        let count = violations.len();
+        violations.sort_by_key(|violation| violation.rule);
+        violations.dedup_by_key(|violation| violation.rule);
+        let firsts: Vec<_> = violations.iter().map(ToString::to_string).collect();
+        Err(format!("{count} violations; the first of each rule:\n{}", firsts.join("\n")))
+    }
+
     /// The violations of these rules.
     #[must_use]
     pub fn check(&self, rules: &[Rule]) -> Vec<Violation> {
@@ -172,6 +192,8 @@ impl History {
             Rule::ControlFails => {
                 list([self.figures()], |figures| figures.overlaps == 0 || figures.lost_updates == 0)
             }
+            Rule::KeptCommits => self.missing_commits(),
+            Rule::ControlLosesCommits => self.clients_without_lost_commits(),
             Rule::Mixed => {
                 let has_writer = self.valid_holds().any(|hold| hold.claim == Claim::Exclusive);
                 let is_shared = self.concurrent_holds().any(|(_, present)| !present.is_empty());
@@ -401,6 +423,27 @@ impl History {
         });
         found.extend(missing.iter().map(|key| format!("the counters of {key} are missing")));
         found
+    }
+
+    fn missing_commits(&self) -> Vec<String> {
+        if self.commits.is_empty() {
+            return vec!["nothing was committed".to_owned()];
+        }
+        let may_lose = self.faults.iter().any(|fault| fault.effect == Effect::DataLoss);
+        list(self.lost_commits(), |_| !may_lose)
+    }
+
+    fn clients_without_lost_commits(&self) -> Vec<String> {
+        let first_fault = self.faults.first().map_or(OPEN, |fault| fault.begin);
+        let early = self.commits.iter().filter(|commit| commit.at < first_fault);
+        let mut clients: BTreeSet<_> = early.map(|commit| commit.worker.0).collect();
+        if clients.is_empty() {
+            return vec!["nothing was committed before the fault".to_owned()];
+        }
+        for commit in self.lost_commits() {
+            clients.remove(&commit.worker.0);
+        }
+        clients.iter().map(|client| format!("client {client} has lost no commit")).collect()
     }
 
     fn wrong_observations(&self) -> Vec<String> {

@@ -134,6 +134,17 @@ impl Story {
         self.with(Rule::Counters).add(100_001, counters)
     }
 
+    /// The fencing token is the time of the commit.
+    fn commit(self, client: usize, ms: u64) -> Self {
+        let key = self.key.into();
+        self.add(ms, Event::Commit { worker: Worker(client, 0), key, token: ms })
+    }
+
+    fn stored(self, tokens: &[u64]) -> Self {
+        let key = self.key.into();
+        self.add(100_001, Event::Stored { key, tokens: tokens.iter().copied().collect() })
+    }
+
     /// The history, after it was written and read.
     fn history(&self) -> Result<History, String> {
         let start = [Entry { at: 0, event: Event::Start { limits: self.limits } }];
@@ -373,6 +384,27 @@ fn counters_equal_their_writes_except_in_a_control() {
     control().hold(1, [14_500, 15_000, 15_001]).counted(1, 1).passes();
     control().hold(1, [14_500, 15_000, 15_001]).counted(1, 2).breaks(Rule::ControlFails);
     control().counted(1, 1).breaks(Rule::ControlFails);
+}
+
+#[test]
+fn the_last_primary_has_each_reported_commit() {
+    let sold = |effect| failover(effect).with(Rule::KeptCommits).commit(0, 5).commit(0, 11_000);
+    sold(Outage).stored(&[5, 11_000]).passes();
+    // A commit whose outcome was unknown may be stored, but makes up for no other.
+    sold(Outage).stored(&[5, 11_000, 12_000]).passes();
+    sold(Outage).stored(&[5, 12_000]).breaks(Rule::KeptCommits);
+    Story { key: "other", ..sold(Outage) }.stored(&[5, 11_000]).breaks(Rule::KeptCommits);
+    sold(DataLoss).stored(&[5]).passes();
+    failover(Outage).with(Rule::KeptCommits).stored(&[]).breaks(Rule::KeptCommits);
+}
+
+#[test]
+fn each_early_client_of_a_control_loses_a_commit() {
+    let control = || failover(DataLoss).with(Rule::ControlLosesCommits);
+    let sold = || control().commit(0, 5).commit(0, 11_000).commit(1, 6).commit(1, 11_001);
+    sold().commit(2, 14_000).stored(&[5, 6, 14_000]).passes();
+    sold().stored(&[5, 6, 11_001]).breaks(Rule::ControlLosesCommits);
+    control().commit(0, 11_000).stored(&[]).breaks(Rule::ControlLosesCommits);
 }
 
 #[test]

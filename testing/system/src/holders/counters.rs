@@ -5,6 +5,9 @@
 //! overlap. The fenced counter is on the lock's own servers, behind the public `read` and `commit`.
 //! A quorum and the command lack those, so there it is beside the plain one, behind a check of the
 //! fencing token.
+//!
+//! In an audited turn, the commit also adds the hold's fencing token to a set. Unlike a count, that
+//! shows which commits a failover has undone.
 
 use tenure_testkit::{Server, ServerKind, Value};
 
@@ -31,12 +34,15 @@ impl Counters {
     }
 
     /// Records the values, after the holders have ended. `primary` finds the server of the locks.
-    pub fn record<'a>(&'a self, recorder: &Recorder, primary: impl Fn() -> &'a Server) {
+    pub fn record<'a>(&self, recorder: &Recorder, primary: impl Fn() -> &'a Server) {
         for key in self.server.cmd(&["SMEMBERS", "keys"]).array().iter().filter_map(Value::text) {
             let of_fenced = if self.guarded_ports.is_empty() { &self.server } else { primary() };
             let [writes, plain] = read(&self.server, key, ["writes", "plain"]);
             let [accepted, fenced] = read(of_fenced, key, ["accepted", "fenced"]);
             recorder.record(Event::Counters { key: key.into(), writes, plain, accepted, fenced });
+            let commits = of_fenced.cmd(&["SMEMBERS", &format!("{key}:commits")]);
+            let tokens = commits.array().iter().filter_map(|token| token.text()?.parse().ok());
+            recorder.record(Event::Stored { key: key.into(), tokens: tokens.collect() });
         }
     }
 }

@@ -9,7 +9,7 @@ mod rust;
 mod workload;
 
 use std::env;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
@@ -22,7 +22,7 @@ use crate::history::micros;
 use crate::toolchains::{
     build_go_program, ensure_node_package, go_program, go_race_program, node_program,
 };
-use crate::{Trouble, installed, releases};
+use crate::{Trouble, installed};
 
 /// One of tenure's clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -61,9 +61,7 @@ impl Client {
     /// If Go, or the package for Python or Node.js, is missing.
     pub fn prepare(self) -> Result<(), Trouble> {
         match self {
-            Self::Go => {
-                released_go_program().map_or_else(build_go_program, |built| built.map(drop))
-            }
+            Self::Go => build_go_program(),
             Self::Python => installed::ensure_python_package(),
             Self::Node => ensure_node_package(),
             Self::Rust | Self::Command => Ok(()),
@@ -76,8 +74,8 @@ impl Client {
 pub struct Holder<'a> {
     /// Its language.
     pub client: Client,
-    /// Whether it is the last release's Go client, instead of `client`.
-    pub is_released: bool,
+    /// The program of the last release's Go client, if that replaces `client`.
+    pub released: Option<&'a Path>,
     /// Its number in the history.
     pub number: usize,
     /// The address of the servers, as the library reads it.
@@ -98,16 +96,14 @@ impl Holder<'_> {
     /// # Errors
     /// If this program does not know its own path, or the counters have no port.
     pub fn command(&self) -> Result<Command, Trouble> {
-        let client = if self.is_released { Client::Go } else { self.client };
-        let mut command = match (client, self.is_released, env::var_os("TENURE_HOLDER")) {
-            (_, true, _) => Command::new(releases::go_program()?),
+        let client = if self.released.is_some() { Client::Go } else { self.client };
+        let mut command = match (client, self.released, env::var_os("TENURE_HOLDER")) {
+            (_, Some(program), _) => Command::new(program),
             (Client::Rust, _, Some(program)) => Command::new(program),
             (Client::Rust | Client::Command, ..) => Command::new(env::current_exe()?),
             (Client::Python, ..) => Command::new(installed::python()?),
-            (Client::Go, ..) => {
-                let todays = if self.races.is_some() { go_race_program() } else { go_program() };
-                Command::new(released_go_program().transpose()?.unwrap_or(todays))
-            }
+            (Client::Go, ..) if self.races.is_some() => Command::new(go_race_program()),
+            (Client::Go, ..) => Command::new(go_program()),
             (Client::Node, ..) => node_program("holder.js"),
         };
         if client == Client::Python {
@@ -129,11 +125,6 @@ impl Holder<'_> {
         command.args(["hold", client.name(), &serde_json::to_string(&settings)?]);
         Ok(command)
     }
-}
-
-/// The holder of the last release, if `TENURE_GO_RELEASE` is set. The first call builds it.
-fn released_go_program() -> Option<Result<PathBuf, Trouble>> {
-    env::var_os("TENURE_GO_RELEASE").map(|_| releases::go_program())
 }
 
 /// Makes this process the holder of the client with this name.

@@ -19,6 +19,7 @@ use tokio::time::{sleep, timeout};
 use tokio::{join, runtime};
 
 use super::fenced_counter;
+use crate::Trouble;
 
 /// The argument of a holder. Here and in its tasks, times are in microseconds.
 #[derive(Debug, Serialize, Deserialize)]
@@ -58,6 +59,9 @@ pub(crate) struct Turn {
     pub(crate) rest: u64,
     /// Whether the holder increments the counters.
     pub(crate) counts: bool,
+    /// Whether the history gets the outcome of each read and commit of the fenced counter. The
+    /// holder then gives those calls all the time that the client takes. Not in Node.js.
+    pub(crate) is_audited: bool,
     pub(crate) style: Style,
     pub(crate) min_validity: Option<u64>,
     pub(crate) node_limit: Option<u64>,
@@ -143,10 +147,19 @@ async fn take_turn(client: &Client, worker: Worker, turn: &Turn) {
     };
     let is_guarded = turn.counts && !SETTINGS.guarded_ports.is_empty();
     // Beside the hold, so that a silent server delays none of its records.
-    let read = async { if is_guarded { fenced_counter::read(&lease).await } else { None } };
+    let read = async {
+        if !is_guarded {
+            return None;
+        }
+        audit(worker, turn, fenced_counter::read(&lease, turn.is_audited).await)
+    };
     let (is_held, count) = join!(hold(worker, turn, lease.clone()), read);
     if let Some(count) = count.filter(|_| is_held || turn.style == Style::OneStep) {
-        fenced_counter::commit(&lease, count + 1).await;
+        let outcome = fenced_counter::commit(&lease, count + 1, turn.is_audited).await;
+        if audit(worker, turn, outcome).is_some() && turn.is_audited {
+            let token = lease.fencing_token().get();
+            worker.record("Commit", json!({ "key": turn.key, "token": token }));
+        }
     }
     if !is_held || turn.style == Style::Drop {
         return;
@@ -155,6 +168,16 @@ async fn take_turn(client: &Client, worker: Worker, turn: &Turn) {
         Guard::One(guard) => guard.release().await.unwrap_or_else(|error| worker.fail(&error)),
         Guard::Set(guard) => guard.release().await.unwrap_or_else(|error| worker.fail(&error)),
     }
+}
+
+/// Records a failed read or commit if the turn is audited.
+fn audit<T>(worker: Worker, turn: &Turn, outcome: Result<T, Trouble>) -> Option<T> {
+    if let Err(error) = &outcome
+        && turn.is_audited
+    {
+        worker.fail(error);
+    }
+    outcome.ok()
 }
 
 async fn run_until_deadline(client: &Client, worker: Worker, turn: &Turn) {

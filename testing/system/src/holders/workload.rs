@@ -16,7 +16,13 @@ pub const TAG: &str = "{soak}";
 pub enum Workload {
     /// Short holds of one key, so that each fault meets grants and hand-overs under way.
     Contended,
-    /// The same with 16 workers, and holds as short as possible.
+    /// The same with audited commits, and tries at a free key, which fail where a wait would go on.
+    Audited,
+    /// Audited short holds of one key, and work in one step at another. Clients with even and with
+    /// odd numbers have different keys. Otherwise one that waits for replicas would hold up the
+    /// other, and so hide its losses.
+    TwoShops,
+    /// Like [`Self::Contended`], with 16 workers, and holds as short as possible.
     Crowded,
     /// Three keys: with short holds, with holds that outlast the TTL, and with work in one step.
     Failover,
@@ -52,6 +58,9 @@ impl Workload {
     pub fn rules(self) -> Vec<Rule> {
         let more: &[Rule] = match self {
             Self::Contended | Self::Failover => &[Rule::Order, Rule::NoStarvation, Rule::Counters],
+            // No order: on a shared host, a command may take seconds to start and join the queue.
+            Self::Audited => &[Rule::NoStarvation, Rule::KeptCommits],
+            Self::TwoShops => &[Rule::Order, Rule::NoStarvation, Rule::Counters, Rule::KeptCommits],
             Self::Crowded => &[Rule::NoStarvation, Rule::Counters],
             Self::TwoKeys | Self::Cancellations | Self::Busy => &[Rule::Order, Rule::NoStarvation],
             Self::MixedSizes => &[Rule::Order, Rule::FairShare],
@@ -79,7 +88,14 @@ impl Workload {
 
     fn tasks(self, number: usize, ttl: Micros, rng: &mut Rng) -> Vec<Task> {
         let task = |workers, turn| Task { workers, turns: vec![turn] };
-        let counted = |name, hold| Turn { counts: true, ..turn(name, hold) };
+        let counted = |name: &str, hold| Turn { counts: true, ..turn(name, hold) };
+        let audited = |turn| Turn { is_audited: true, ..turn };
+        // What the validity has beyond the step is for a busy host, which may end the step late.
+        let in_one_step = |name: &str, hold, spare: Micros| Turn {
+            style: Style::OneStep,
+            min_validity: Some(hold + spare),
+            ..counted(name, hold)
+        };
         let tries = |name: &str, keys, hold, rest| -> Vec<Task> {
             let at = |key| Turn { wait: Some(0), rest, ..turn(&format!("{name}:{key}"), hold) };
             (0..keys).map(|key: usize| task(1, at(key))).collect()
@@ -87,16 +103,23 @@ impl Workload {
         match self {
             Self::Contended => vec![task(2, counted("short", 20 * MS))],
             Self::Crowded => vec![task(16, counted("short", MS / 2))],
-            Self::Failover => {
-                let step = counted("one-step", ttl * 2 / 3);
-                // The rest is for a busy host, which may end the step late.
-                let min_validity = Some(step.hold + ttl / 6);
-                vec![
-                    task(1, counted("short", 50 * MS)),
-                    task(1, counted("renewed", ttl * 4 / 3)),
-                    task(1, Turn { style: Style::OneStep, min_validity, ..step }),
-                ]
+            Self::Audited => {
+                let mut tasks = tries(&format!("try:{number}"), 1, MS, 500 * MS);
+                tasks.push(task(1, audited(counted("short", 20 * MS))));
+                tasks
             }
+            Self::TwoShops => vec![
+                task(2, audited(counted(&format!("short:{}", number % 2), 200 * MS))),
+                task(
+                    2,
+                    audited(in_one_step(&format!("one-step:{}", number % 2), ttl / 2, ttl / 4)),
+                ),
+            ],
+            Self::Failover => vec![
+                task(1, counted("short", 50 * MS)),
+                task(1, counted("renewed", ttl * 4 / 3)),
+                task(1, in_one_step("one-step", ttl * 2 / 3, ttl / 6)),
+            ],
             Self::Leases => tries("lease", 20, FOR_EVER, 300 * MS),
             Self::Tries => tries(&format!("try:{number}"), 8, MS, 2_500 * MS),
             Self::Busy => {

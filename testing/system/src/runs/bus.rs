@@ -45,6 +45,13 @@ impl Bus {
         assert!(node.cmd(&["CONFIG", "SET", "cluster-announce-bus-port", &port]).is_ok());
     }
 
+    /// Whether this node has learnt of all relays. With the default timeout, that takes seconds.
+    pub(super) fn is_known_to(&self, node: &Server) -> bool {
+        let reply = node.cmd(&["CLUSTER", "NODES"]);
+        let mut ports = reply.text().unwrap_or_default().lines().map(bus_port);
+        ports.all(|port| self.relays.iter().any(|(_, relay)| Some(relay.port()) == port))
+    }
+
     /// Ends all links from and to this node, and refuses new ones.
     pub(super) fn isolate(&self, node: &Server) {
         let id = id_of(node);
@@ -80,6 +87,12 @@ fn carry(link: &Arc<Relayed>, receiver: &str, links: &Mutex<Links>) -> io::Resul
     let outcome = (&link.server).write_all(&header).and_then(|()| link.forward(|_| true, |_| true));
     lock(links).open.retain(|(_, open)| !Arc::ptr_eq(open, link));
     outcome
+}
+
+/// Reads a line of `CLUSTER NODES`, which begins like `ID 127.0.0.1:6379@16379`.
+fn bus_port(line: &str) -> Option<u16> {
+    let (_, rest) = line.split_once('@')?;
+    rest.split([' ', ',']).next()?.parse().ok()
 }
 
 fn id_of(node: &Server) -> String {

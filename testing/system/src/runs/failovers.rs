@@ -6,7 +6,7 @@ use std::time::Duration;
 use tenure::blocking::{Client, Lock};
 use tenure_testkit::{Deployment, Server, ServerKind, Value};
 
-use super::run::{Run, secs, wait_until};
+use super::run::{Replicas, Run, secs, wait_until};
 use super::stage::{
     GROUP, Site, forget_primary, is_primary, monitor, order, port_of, replicas_online, replicate,
     sentinels,
@@ -14,10 +14,10 @@ use super::stage::{
 use crate::history::Effect;
 use crate::holders::{TAG, Workload};
 
-/// The primary is killed, and stays away.
+/// The primary is killed, and stays away. The clients wait for its replicas, so no write is lost.
 pub(super) fn crash(run: &mut Run<'_>) {
     let failover = Failover::prepare(run);
-    run.fault("crash", Effect::DataLoss, |_| {
+    run.fault("crash", Effect::Outage, |_| {
         failover.old.kill();
         failover.promoted();
     });
@@ -27,31 +27,49 @@ pub(super) fn crash(run: &mut Run<'_>) {
 
 /// The primary is killed, and later restarted.
 pub(super) fn kill(run: &mut Run<'_>) {
-    replace_primary(run, "kill", |_, old| old.kill(), |run, old, ()| restart(run.site, old));
+    replace_primary(
+        run,
+        "kill",
+        Effect::Outage,
+        |_, old| old.kill(),
+        |run, old, ()| restart(run.site, old),
+    );
 }
 
 /// The primary's process is stopped, and later continued.
 pub(super) fn freeze(run: &mut Run<'_>) {
-    replace_primary(run, "freeze", |_, old| old.freeze_process(), |_, _, frozen| frozen.thaw());
+    replace_primary(
+        run,
+        "freeze",
+        Effect::Outage,
+        |_, old| old.freeze_process(),
+        |_, _, frozen| frozen.thaw(),
+    );
 }
 
 /// Only clients reach the primary.
 pub(super) fn partition(run: &mut Run<'_>) {
     let isolate = |run: &Run<'_>, old: &Server| {
-        // To a sentinel, a server that refuses its PING is down.
-        order(old, "ACL SETUSER peer -@all");
-        order(old, "CLIENT KILL USER peer");
+        shut_out_peers(old);
         if let Some(bus) = &run.site.bus {
             bus.isolate(old);
         }
     };
-    replace_primary(run, "partition", isolate, |run, old, ()| reconnect(run.site, old));
+    replace_primary(run, "partition", Effect::DataLoss, isolate, |run, old, ()| {
+        reconnect(run.site, old);
+    });
 }
 
 /// An operator promotes a replica. Only a cluster waits until that has all writes.
 pub(super) fn promote(run: &mut Run<'_>) {
     let Some(cluster) = run.servers.cluster() else {
-        return replace_primary(run, "promote", |run, _| take_over(run.servers), |_, _, ()| ());
+        return replace_primary(
+            run,
+            "promote",
+            Effect::Outage,
+            |run, _| take_over(run.servers),
+            |_, _, ()| (),
+        );
     };
     let failover = Failover::prepare(run);
     run.fault("promote", Effect::Outage, |_| {
@@ -67,7 +85,7 @@ pub(super) fn lag(run: &mut Run<'_>) {
         sleep(run.plan.limits.ttl + secs(1));
         take_over(run.servers);
     };
-    replace_primary(run, "lag", starve, |run, old, ()| reconnect(run.site, old));
+    replace_primary(run, "lag", Effect::DataLoss, starve, |run, old, ()| reconnect(run.site, old));
 }
 
 /// The primary is killed, and an operator tells only two sentinels of its successor.
@@ -83,7 +101,7 @@ pub(super) fn replace_by_hand(run: &mut Run<'_>) {
         others.iter().for_each(|other| replicate(other, new));
         informed.iter().for_each(|sentinel| monitor(sentinel, new));
     };
-    replace_primary(run, "replace by hand", replace, |run, old, ()| {
+    replace_primary(run, "replace by hand", Effect::Outage, replace, |run, old, ()| {
         forget_primary(stale);
         monitor(stale, new);
         restart(run.site, old);
@@ -124,7 +142,7 @@ pub(super) fn unseen_kill(run: &mut Run<'_>) {
         run.probe("first try", error);
         restart(run.site, old);
     };
-    replace_primary(run, "unseen kill", |_, old| old.kill(), try_once);
+    replace_primary(run, "unseen kill", Effect::Outage, |_, old| old.kill(), try_once);
 }
 
 /// The slot stays open for longer than a request may take, while a client waits without a limit.
@@ -179,10 +197,14 @@ fn probe_lock(run: &Run<'_>) -> Lock {
 }
 
 /// Breaks the primary, and repairs it once the clients have had to recover without it. Clients that
-/// wait for replicas cannot do that, but lose no write.
+/// name the number of replicas cannot do that, but lose no write.
+///
+/// `effect` concerns the other clients. They lose writes only if the fault resets the replicas'
+/// connections, since they may then give up the replica that is promoted.
 fn replace_primary<T>(
     run: &mut Run<'_>,
     name: &str,
+    effect: Effect,
     inject: impl FnOnce(&Run<'_>, &Server) -> T,
     repair: impl FnOnce(&Run<'_>, &Server, T),
 ) {
@@ -197,13 +219,13 @@ fn replace_primary<T>(
         repair(run, failover.old, state);
         failover.wait_for_replicas();
     };
-    if run.plan.waits_for_replicas {
+    if run.plan.replicas == Replicas::All {
         run.fault(name, Effect::Outage, |run| {
             let state = fail(run);
             recover(run, state);
         });
     } else {
-        let state = run.fault(name, Effect::DataLoss, fail);
+        let state = run.fault(name, effect, fail);
         recover(run, state);
     }
 }
@@ -211,14 +233,12 @@ fn replace_primary<T>(
 /// The roles before a failover.
 pub(super) struct Failover<'a> {
     pub(super) old: &'a Server,
-    replicas: Vec<&'a Server>,
+    pub(super) replicas: Vec<&'a Server>,
 }
 
 impl<'a> Failover<'a> {
     pub(super) fn of(servers: &'a Deployment) -> Self {
-        for sentinel in sentinels(servers) {
-            wait_until("the sentinel knows all roles", || is_settled(sentinel, servers));
-        }
+        wait_for_sentinels(servers);
         Self { old: servers.primary_of(TAG), replicas: servers.replicas_of(TAG) }
     }
 
@@ -245,6 +265,12 @@ impl<'a> Failover<'a> {
     }
 }
 
+pub(super) fn wait_for_sentinels(servers: &Deployment) {
+    for sentinel in sentinels(servers) {
+        wait_until("the sentinel knows all roles", || is_settled(sentinel, servers));
+    }
+}
+
 /// Whether a sentinel knows all members, and has seen that the last primary is a replica now. One
 /// that has not would take that server's next promotion for its old role, and undo it.
 fn is_settled(sentinel: &Server, servers: &Deployment) -> bool {
@@ -268,6 +294,13 @@ fn wait_for_a_fresh_hold(run: &Run<'_>) {
     wait_until("the renewed lock changes hands", || holder() != last);
     // By then a waiter has the lock that was handed over to it, with its full TTL.
     sleep(Duration::from_millis(300));
+}
+
+/// Refuses replicas and sentinels until [`reconnect`]. To a sentinel, a server that refuses its
+/// `PING` is down.
+pub(super) fn shut_out_peers(server: &Server) {
+    order(server, "ACL SETUSER peer -@all");
+    order(server, "CLIENT KILL USER peer");
 }
 
 /// The replicas receive nothing until [`reconnect`].

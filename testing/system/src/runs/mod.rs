@@ -9,12 +9,14 @@ mod cloud;
 mod failovers;
 mod failures;
 mod moving_data;
+mod partitions;
 mod plans;
 mod run;
 mod selection;
 mod shop;
 mod stage;
 mod storms;
+mod wire;
 
 use std::time::Duration;
 use std::{env, fs};
@@ -24,10 +26,9 @@ use tenure_testkit::{ServerKind, workspace_dir};
 
 use self::failures::Failures;
 pub(crate) use self::run::wait_until;
-use self::run::{Plan, Run, secs};
+use self::run::{Plan, Run, secs, tests_released_go};
 use self::selection::Selection;
-use self::stage::Stage;
-use crate::history::Violation;
+use self::stage::{Detection, Stage};
 use crate::holders::Client;
 use crate::toolchains::build_go_race_program;
 use crate::{Trouble, cases, releases};
@@ -75,20 +76,20 @@ pub fn run(args: &[String]) -> Result<bool, Trouble> {
         return Err(format!("no selected case has {words:?} in its name; {advice}").into());
     }
     for client in Client::ALL {
-        if selected.iter().any(|case| case.client == client) {
+        if selected.iter().any(|case| case.client == client || case.plan.partner == Some(client)) {
             client.prepare()?;
         }
     }
     if selected.iter().any(Case::detects_races) {
         build_go_race_program()?;
     }
-    if selected.iter().any(|case| case.plan.has_released_holders) {
+    if tests_released_go() || selected.iter().any(|case| case.plan.has_released_holders) {
         releases::go_program()?;
     }
     println!("TENURE_SEED={seed}");
     let failures = Failures::default();
     let mut have_passed = true;
-    for load in [Load::Light, Load::Heavy, Load::Crowd] {
+    for load in [Load::Idle, Load::Light, Load::Heavy, Load::Crowd] {
         let group = selected.extract_if(.., |case| Load::of(&case.plan) == load);
         let trials: Vec<_> =
             group.map(|case| failures.trial(case.name(), move || case.check())).collect();
@@ -107,6 +108,8 @@ const LONG_STORM: Duration = secs(120);
 /// without time to spare would be a fault that no run has planned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Load {
+    /// The run waits for a minute, mostly for the servers to detect a fault.
+    Idle,
     /// The run mostly waits.
     Light,
     /// Up to one processor, and its requests time out in less than a second.
@@ -125,12 +128,17 @@ impl Load {
             | "new_addresses_silent" => Self::Heavy,
             "crowd" | "sale" => Self::Crowd,
             name if name.starts_with("overload") => Self::Crowd,
+            _ if plan.detection == Detection::Default => Self::Idle,
             _ => Self::Light,
         }
     }
 
     fn runs_per_processor(self) -> usize {
-        if self == Self::Light { 3 } else { 1 }
+        match self {
+            Self::Idle => 4,
+            Self::Light => 3,
+            Self::Heavy | Self::Crowd => 1,
+        }
     }
 }
 
@@ -180,23 +188,12 @@ impl Case {
         fs::create_dir_all(&directory)?;
         let path = directory.join(name.replace("::", "-") + ".jsonl");
         let history = Run::record(self, &path);
-        if self.selection.is_full() {
+        if self.selection.is_full() || !history.commits.is_empty() {
             println!("{name}: {}", history.figures());
         }
-        let verdict = judge(history.check(&self.plan.rules));
+        let verdict = history.judge(&self.plan.rules);
         verdict.map_err(|reason| format!("{reason}\nhistory: {}", path.display()).into())
     }
-}
-
-fn judge(mut violations: Vec<Violation>) -> Result<(), String> {
-    if violations.is_empty() {
-        return Ok(());
-    }
-    let count = violations.len();
-    violations.sort_by_key(|violation| violation.rule);
-    violations.dedup_by_key(|violation| violation.rule);
-    let firsts: Vec<_> = violations.iter().map(ToString::to_string).collect();
-    Err(format!("{count} violations; the first of each rule:\n{}", firsts.join("\n")))
 }
 
 #[cfg(test)]

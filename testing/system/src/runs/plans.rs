@@ -14,8 +14,11 @@ use super::failovers::{
     replace_by_hand, unseen_kill,
 };
 use super::moving_data::{lagging_read_replica, migrate_shares};
-use super::run::{Fault, Plan, TTL, secs};
-use super::stage::Stage;
+use super::partitions::{
+    cut_off, cut_off_with_a_replica, fail_over_by_hand, reset_and_cut_off, stall_and_kill,
+};
+use super::run::{Fault, Plan, Replicas, TTL, secs};
+use super::stage::{Detection, Stage};
 use super::storms::{
     check_leftovers, client_storm, contend, depose_leaders, overload, quorum_storm, server_storm,
 };
@@ -23,11 +26,11 @@ use crate::history::Rule;
 use crate::holders::Client::{Command, Go, Node, Python, Rust};
 use crate::holders::Workload::{
     Busy, Cancellations, Contended, Crowded, Failover, Leaders, Leases, LimitOnWork, MixedSizes,
-    Pooled, Shares, Tries, TwoKeys, Varied,
+    Pooled, Shares, Tries, TwoKeys, TwoShops, Varied,
 };
 
 pub(super) fn all() -> Vec<Plan> {
-    [storms(), overloads(), failovers(), new_addresses(), administration()].concat()
+    [storms(), overloads(), failovers(), partitions(), new_addresses(), administration()].concat()
 }
 
 fn storms() -> Vec<Plan> {
@@ -113,14 +116,64 @@ fn failovers() -> Vec<Plan> {
     for (stage, faults) in series {
         plans.extend([
             plan("failover_series", stage, Failover, faults),
-            plan("failover_replicas", stage, Failover, faults).wait_for_replicas(),
+            plan("failover_replicas", stage, Failover, faults).replicas(Replicas::All),
             plan("failover_semaphores", stage, Shares, faults)
-                .wait_for_replicas()
+                .replicas(Replicas::All)
                 .clients(&[Rust, Go]),
             plan("failover_control", stage, Failover, &[lag, lag, lag])
+                .replicas(Replicas::Zero)
                 .rules(&[Rule::ControlFails])
                 .clients(&[Rust, Go]),
         ]);
+    }
+    plans
+}
+
+/// What the default protects, with the default times of clients and servers. Python and Go share
+/// each run.
+fn partitions() -> Vec<Plan> {
+    use Stage::{Cluster, Pair, Sentinel};
+
+    let plan = |name, stage, faults: &'static [Fault]| {
+        let mut plan = Plan::new(name, stage, TwoShops, faults).rules(&[Rule::Resumed]);
+        plan.detection = Detection::Default;
+        plan.partner = Some(Python);
+        // The failover may lose a release.
+        plan.limits.recovery += TTL;
+        plan.calm += TTL;
+        plan.processes(0).clients(&[Go]).in_ci(&[Go])
+    };
+    let losing = |name, stage, faults| {
+        let mut plan = plan(name, stage, faults);
+        plan.rules = vec![Rule::Complete, Rule::ControlLosesCommits];
+        plan
+    };
+    let all = &[Sentinel, Cluster, Pair];
+    let protected: [([&str; 2], &[Stage], &[Fault]); 4] = [
+        (["default_stalled", "default_stalled_control"], all, &[stall_and_kill]),
+        (["default_cut_off", "default_cut_off_control"], all, &[cut_off]),
+        (
+            ["default_cut_off_two", "default_cut_off_two_control"],
+            &[Sentinel],
+            &[cut_off_with_a_replica],
+        ),
+        (["default_operator", "default_operator_control"], &[Sentinel], &[fail_over_by_hand]),
+    ];
+    let mut plans = vec![
+        plan("default_reset", Sentinel, &[reset_and_cut_off]),
+        // Without sentinels, nothing tells this fault from a replica's own, so clients give it up.
+        losing("default_reset_limit", Cluster, &[reset_and_cut_off]),
+        losing("default_reset_limit", Pair, &[reset_and_cut_off]).rules(&[Rule::ControlFails]),
+    ];
+    for ([name, control_name], stages, faults) in protected {
+        for &stage in stages {
+            let mut control = losing(control_name, stage, faults).replicas(Replicas::Zero);
+            // Only there do clients stay at the old primary. Elsewhere an overlap is luck.
+            if (name, stage) == ("default_cut_off", Pair) {
+                control = control.rules(&[Rule::ControlFails]);
+            }
+            plans.extend([plan(name, stage, faults), control]);
+        }
     }
     plans
 }
@@ -165,6 +218,8 @@ fn administration() -> Vec<Plan> {
             .clients(&[Rust, Go])
             .in_ci(&[Go]),
         Plan::new("read_replica", Stage::Server, Contended, &[lagging_read_replica])
+            // Otherwise each write would wait for that replica, and no read would be stale.
+            .replicas(Replicas::Zero)
             .processes(2)
             .in_ci(&[Rust]),
         long_leases("rolling_upgrade", Stage::MixedPair, &[rolling_upgrade])

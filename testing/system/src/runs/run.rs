@@ -1,5 +1,6 @@
 //! The plan of a run, and its execution: what a fault acts on, and where it is recorded.
 
+use std::env;
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader, Seek, SeekFrom};
 use std::path::Path;
@@ -10,10 +11,11 @@ use tenure_testkit::ServerKind::{self, Valkey91};
 use tenure_testkit::{Deployment, Process, Proxy, Server, TempDir};
 
 use super::Case;
-use super::stage::{Site, Stage, port_of};
+use super::stage::{Detection, Site, Stage, port_of, with_setting};
 use crate::history::{Effect, Entry, Event, History, Limits, Recorder, Rule, now};
 use crate::holders::Client::{self, Command, Go, Rust};
 use crate::holders::{Counters, Holder, TAG, Workload};
+use crate::releases;
 
 /// Disturbs a run, records that, and returns when the servers work again.
 pub(super) type Fault = fn(&mut Run<'_>);
@@ -32,15 +34,26 @@ pub(super) struct Plan {
     /// How long the holders work after each fault. By default that is longer than a recovery may
     /// take, so that nothing hides a stall.
     pub(super) calm: Duration,
-    pub(super) waits_for_replicas: bool,
+    pub(super) replicas: Replicas,
+    pub(super) detection: Detection,
     /// Every second holder is the Go client of the last release.
     pub(super) has_released_holders: bool,
-    /// Every second holder is in Rust, beginning with the first.
-    is_mixed: bool,
+    /// The client of every second holder, beginning with the first, if the plan mixes two.
+    pub(super) partner: Option<Client>,
     /// The versions of the server, if the plan depends on them. CI uses the first.
     pub(super) kinds: Option<&'static [ServerKind]>,
     pub(super) clients: &'static [Client],
     pub(super) in_ci: &'static [Client],
+}
+
+/// The setting `replicas` in the holders' address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Replicas {
+    /// The address has none, so the clients wait for the replicas that they count.
+    Counted,
+    Zero,
+    /// The number of the primary's replicas.
+    All,
 }
 
 impl Plan {
@@ -61,9 +74,10 @@ impl Plan {
             // A holder, and a queue with an order.
             processes: 3,
             calm: limits.recovery + secs(2),
-            waits_for_replicas: false,
+            replicas: Replicas::Counted,
+            detection: Detection::Short,
             has_released_holders: false,
-            is_mixed: false,
+            partner: None,
             kinds: None,
             clients: &Client::ALL,
             in_ci: &[],
@@ -94,8 +108,8 @@ impl Plan {
         Self { calm, ..self }
     }
 
-    pub(super) fn wait_for_replicas(self) -> Self {
-        Self { waits_for_replicas: true, ..self }
+    pub(super) fn replicas(self, replicas: Replicas) -> Self {
+        Self { replicas, ..self }
     }
 
     pub(super) fn beside_release(self) -> Self {
@@ -104,7 +118,7 @@ impl Plan {
 
     /// A copy in which Go contends with Rust.
     pub(super) fn mixed(&self, name: &'static str) -> Self {
-        Self { name, is_mixed: true, clients: &[Go], ..self.clone() }
+        Self { name, partner: Some(Rust), clients: &[Go], ..self.clone() }
     }
 
     pub(super) fn kinds(self, kinds: &'static [ServerKind]) -> Self {
@@ -145,7 +159,7 @@ impl<'a> Run<'a> {
     /// Runs a case. Panics if the servers do not recover from a fault, or a holder crashes.
     pub(super) fn record(case: &Case, path: &Path) -> History {
         let plan = &case.plan;
-        let site = plan.stage.start(case.kind);
+        let site = plan.stage.start_with(case.kind, plan.detection);
         let has_guarded_calls = case.client != Command && !matches!(plan.stage, Stage::Quorum(_));
         let guarded_ports = site.members().filter(|_| has_guarded_calls).map(port_of).collect();
         let mut run = Run {
@@ -193,19 +207,21 @@ impl<'a> Run<'a> {
     /// Starts one more client process.
     pub(super) fn add_holder(&mut self) {
         let (url, proxies) = self.site.connect();
-        if self.plan.waits_for_replicas {
-            let setting = format!("replicas={}", self.servers.replicas_of(TAG).len());
-            self.add_holder_at(&self.servers.url_with(&setting), proxies);
-        } else {
-            self.add_holder_at(&url, proxies);
-        }
+        self.add_holder_at(&url, proxies);
     }
 
     /// The same with a network that the caller has prepared.
     pub(super) fn add_holder_at(&mut self, url: &str, proxies: Vec<Proxy>) {
         let number = self.holders.len();
-        let process = self.spawn(number, url);
-        self.holders.push(Seat { number, process, url: url.to_owned(), proxies });
+        let url = match self.plan.replicas {
+            Replicas::Counted => url.to_owned(),
+            Replicas::Zero => with_setting(url, "replicas=0"),
+            Replicas::All => {
+                with_setting(url, &format!("replicas={}", self.servers.replicas_of(TAG).len()))
+            }
+        };
+        let process = self.spawn(number, &url);
+        self.holders.push(Seat { number, process, url, proxies });
     }
 
     pub(super) fn spawn(&self, number: usize, url: &str) -> Process {
@@ -213,10 +229,13 @@ impl<'a> Run<'a> {
         if is_released {
             self.recorder.record(Event::Released { client: number });
         }
-        let is_rust = self.plan.is_mixed && number.is_multiple_of(2);
+        let partner = self.plan.partner.filter(|_| number.is_multiple_of(2));
+        let client = partner.unwrap_or(self.case.client);
+        let released = (is_released || client == Go && tests_released_go())
+            .then(|| releases::go_program().expect("the release's holder"));
         let holder = Holder {
-            client: if is_rust { Rust } else { self.case.client },
-            is_released,
+            client,
+            released: released.as_deref(),
             number,
             url,
             ttl: self.plan.limits.ttl,
@@ -312,6 +331,16 @@ impl<'a> Run<'a> {
         fs::read_to_string(self.path).expect("read the history").matches("\"Begin\"").count()
     }
 
+    /// The commits of one client so far. It parses only their lines, so polling it costs little.
+    pub(super) fn count_commits(&self, client: usize) -> usize {
+        let text = fs::read_to_string(self.path).expect("read the history");
+        let lines = text.lines().filter(|line| line.contains("\"Commit\""));
+        let entries = lines.filter_map(|line| serde_json::from_str::<Entry>(line).ok());
+        entries
+            .filter(|it| matches!(it.event, Event::Commit { worker, .. } if worker.0 == client))
+            .count()
+    }
+
     /// Counts the holds that begin in the coming period.
     pub(super) fn holds_within(&self, period: Duration) -> usize {
         let start = now();
@@ -321,6 +350,12 @@ impl<'a> Run<'a> {
 
     /// Lets the holders end their work. Does nothing if they have.
     pub(super) fn finish(&mut self) {
+        let site = self.site;
+        self.finish_at(|| site.settled_primary());
+    }
+
+    /// The same while two servers call themselves the primary. `primary` finds the real one.
+    pub(super) fn finish_at(&mut self, primary: impl Fn() -> &'a Server) {
         if self.holders.is_empty() {
             return;
         }
@@ -332,8 +367,13 @@ impl<'a> Run<'a> {
             let ran = seat.process.wait();
             assert_eq!(ran.code, Some(0), "holder {}: {ran}", seat.number);
         }
-        self.counters.record(&self.recorder, || self.site.settled_primary());
+        self.counters.record(&self.recorder, primary);
     }
+}
+
+/// Whether the last release's Go client replaces today's in all cases.
+pub(super) fn tests_released_go() -> bool {
+    env::var_os("TENURE_GO_RELEASE").is_some()
 }
 
 /// Polls more slowly than the testkit, since several runs wait for seconds at the same time.

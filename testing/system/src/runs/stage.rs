@@ -40,6 +40,10 @@ impl Stage {
     }
 
     pub(super) fn start(self, kind: ServerKind) -> Site {
+        self.start_with(kind, Detection::Short)
+    }
+
+    pub(super) fn start_with(self, kind: ServerKind, detection: Detection) -> Site {
         let of = |setup| Deployment::builder(setup).kind(kind);
         match self {
             Self::Server => Site::new(of(Setup::Server).start()),
@@ -51,19 +55,23 @@ impl Stage {
             }
             Self::Pair | Self::MixedPair => {
                 let first = if self == Self::Pair { kind } else { ServerKind::Redis70 };
-                let servers = of(Setup::Server).kind(first).args(SYNC_AT_ONCE).start();
-                let standby = Server::builder(kind).tcp().args(SYNC_AT_ONCE).start();
+                let args = || PEER_LOGIN.split(' ').chain(SYNC_AT_ONCE);
+                let servers = of(Setup::Server).kind(first).args(args()).start();
+                let standby = Server::builder(kind).tcp().args(args()).start();
                 replicate(&standby, servers.primary_of(""));
                 Site { standby: Some(standby), ..Site::new(servers) }
             }
             Self::Sentinel => {
                 let servers = of(Setup::Sentinel).args(PEER_LOGIN.split(' ')).start();
-                sentinels(&servers).iter().for_each(configure);
+                sentinels(&servers).iter().for_each(|sentinel| configure(sentinel, detection));
                 Site::new(servers)
             }
             Self::Cluster => {
-                let builder = of(Setup::Cluster).args(PEER_LOGIN.split(' '));
-                let servers = builder.detection(DETECTION).start();
+                let mut builder = of(Setup::Cluster).args(PEER_LOGIN.split(' '));
+                if detection == Detection::Short {
+                    builder = builder.detection(DETECTION);
+                }
+                let servers = builder.start();
                 Site { bus: Some(Bus::between(servers.servers())), ..Site::new(servers) }
             }
             Self::Quorum(count) => {
@@ -79,6 +87,15 @@ impl Stage {
             }
         }
     }
+}
+
+/// After how long the sentinels or a cluster count a silent primary as failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Detection {
+    /// After [`DETECTION`].
+    Short,
+    /// After the servers' own time: 30 s with Sentinel, and 15 s in a cluster.
+    Default,
 }
 
 /// A running [`Stage`].
@@ -140,20 +157,32 @@ pub(super) fn forget_primary(sentinel: &Server) {
 
 /// Gives a sentinel a primary, at epoch 0.
 pub(super) fn monitor(sentinel: &Server, primary: &Server) {
-    order(sentinel, &format!("SENTINEL MONITOR {GROUP} {HOST} {} 2", port_of(primary)));
-    configure(sentinel);
+    monitor_port(sentinel, port_of(primary), Detection::Short);
 }
 
-fn configure(sentinel: &Server) {
+pub(super) fn monitor_port(sentinel: &Server, port: u16, detection: Detection) {
+    order(sentinel, &format!("SENTINEL MONITOR {GROUP} {HOST} {port} 2"));
+    configure(sentinel, detection);
+}
+
+fn configure(sentinel: &Server, detection: Detection) {
     let set = |settings: &str| order(sentinel, &format!("SENTINEL SET {GROUP} {settings}"));
     set("auth-user peer auth-pass any");
-    set(&format!("down-after-milliseconds {}", DETECTION.as_millis()));
+    if detection == Detection::Short {
+        set(&format!("down-after-milliseconds {}", DETECTION.as_millis()));
+    }
     // As in the testkit: after a split vote, sentinels wait twice this time.
     set("failover-timeout 10000");
 }
 
 pub(super) fn replicate(replica: &Server, primary: &Server) {
     order(replica, &format!("REPLICAOF {HOST} {}", port_of(primary)));
+}
+
+/// Adds a setting such as `replicas=0` to the address of a setup with a primary.
+pub(super) fn with_setting(url: &str, setting: &str) -> String {
+    let separator = if url.contains('?') { '&' } else { '?' };
+    format!("{url}{separator}{setting}")
 }
 
 pub(super) fn port_of(server: &Server) -> u16 {

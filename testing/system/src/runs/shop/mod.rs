@@ -19,7 +19,7 @@ use self::tap::Tap;
 use super::Load;
 use super::failures::Failures;
 use super::selection::Selection;
-use super::stage::{Site, Stage, port_of};
+use super::stage::{Site, Stage, port_of, with_setting};
 use crate::holders::TAG;
 use crate::{Trouble, cases};
 
@@ -251,10 +251,12 @@ impl<'a> Shop<'a> {
         }
         let mut locks = site.servers.url();
         if case.writes == Writes::Replicated {
-            let separator = if locks.contains('?') { '&' } else { '?' };
             let replicas =
                 if site.standby.is_some() { 1 } else { site.servers.replicas_of(TAG).len() };
-            locks = format!("{locks}{separator}replicas={replicas}");
+            locks = with_setting(&locks, &format!("replicas={replicas}"));
+        } else if case.setting.loses_writes() {
+            // The failovers need sales that the promoted replica lacks.
+            locks = with_setting(&locks, "replicas=0");
         }
         let mode = if case.is_guarded() { "guarded" } else { "lock_alone" };
         let (data, port) = match &books {
