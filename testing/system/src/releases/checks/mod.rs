@@ -12,6 +12,7 @@ mod once;
 mod queue;
 mod quorum;
 mod readers;
+mod rollout;
 mod semaphore;
 mod stopped_writer;
 mod topologies;
@@ -22,6 +23,9 @@ use crate::releases::versions::Versions;
 pub(crate) type Check = (&'static str, fn(&Versions));
 
 pub(crate) const CHECKS: &[Check] = &[
+    // The longest come first, so that they wait beside the others.
+    ("together: a rolling upgrade under Sentinel", rollout::under_sentinel),
+    ("together: a rolling upgrade at three shards", rollout::at_three_shards),
     ("data: a server", data::a_server_opens_whole),
     ("data: a quorum", data::a_quorum_opens_whole),
     ("data: a store", data::a_store_opens_whole),

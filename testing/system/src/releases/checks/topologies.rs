@@ -32,15 +32,18 @@ fn assert_one_lock(versions: &Versions, address: &str) {
     assert_order(versions, &Jobs::at(address));
 }
 
-/// A version that ignored the parameter would share the lock just as well.
+/// A version that ignored the parameter would share the lock just as well. Today's waits by
+/// default, so only a zero shows that it reads the parameter.
 fn assert_both_wait_for_replicas(versions: &Versions, servers: &Deployment, setting: &str) {
     let address = &servers.url_with(setting);
     for tool in [&versions.old, &versions.today] {
-        let monitor = servers.primary_of(KEY).monitor();
-        tool.run(address, &format!("run -n --ttl 1h {KEY} -- true")).code(0);
-        let commands = monitor.stop();
-        let has_waited = commands.iter().any(|line| line.contains("] \"WAIT\" "));
-        assert!(has_waited, "{tool} did not wait for the replicas: {commands:#?}");
+        for (url, must_wait) in [(address, true), (&servers.url_with("replicas=0"), false)] {
+            let monitor = servers.primary_of(KEY).monitor();
+            tool.run(url, &format!("run -n --ttl 1h {KEY} -- true")).code(0);
+            let commands = monitor.stop();
+            let has_waited = commands.iter().any(|line| line.contains("] \"WAIT\" "));
+            assert_eq!(has_waited, must_wait, "{tool} at {url}: {commands:#?}");
+        }
     }
     assert_one_lock(versions, address);
 }
