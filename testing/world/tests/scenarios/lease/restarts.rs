@@ -128,7 +128,7 @@ fn a_restart_delays_neither_a_holder_nor_a_refusal() {
 
 #[test]
 fn only_a_restart_that_was_just_seen_delays_a_new_lock() {
-    let stories: [(&str, fn(&World, &Server)); 4] = [
+    let stories: [(&str, Story); 4] = [
         ("a broken connection", |_, server| server.kill_clients()),
         ("a hidden run_id", |_, server| {
             server.deny("info");
@@ -182,3 +182,6 @@ fn a_postponed_grant_ends_with_its_call() {
         world.within(MOMENT, "the lock is free", || !server.exists("k"));
     }
 }
+
+/// Something that happens to a server.
+type Story = fn(&World, &Server);
