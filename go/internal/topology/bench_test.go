@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/tenure/internal/replicas"
 	"example.com/tenure/internal/wire"
 )
 
@@ -213,6 +214,11 @@ func (b *bench) sentinelReply(host string, question Question, primary string, op
 			reply.Health = wire.Down
 		case option == "health=disconnected":
 			reply.Health = wire.Disconnected
+		case name == "silence":
+			reply.Hearing.IsShown = true
+			reply.Hearing.Silence = time.Duration(b.number(value)) * time.Millisecond
+		case option == "failing-over":
+			reply.Hearing.IsFailingOver = true
 		case option == "peers=hidden":
 			peers.AreHidden = true
 			names = nil
@@ -265,12 +271,34 @@ func (b *bench) expect(text string) {
 		host, want, _ = strings.Cut(want, " ")
 		proof := b.view.RequiredProof(addressOf(host))
 		got = append(proof.NodeIDs, strings.Fields(proof.RunID)...)
+	case "witness":
+		var host string
+		host, want, _ = strings.Cut(want, " ")
+		got = wordsOf(b.view.WitnessOf(b.now, addressOf(host)))
 	default:
 		b.fail("unknown expectation")
 	}
 	if shown := cmp.Or(strings.Join(got, " "), "nothing"); shown != want {
 		b.fail("got %s", shown)
 	}
+}
+
+func wordsOf(witness replicas.Witness) []string {
+	var words []string
+	if witness.HaveReplicasFailed {
+		words = append(words, "replicas-failed")
+	}
+	if witness.HasSentinels {
+		heard := "never"
+		if witness.SinceHeard != replicas.NeverHeard {
+			heard = strconv.FormatInt(witness.SinceHeard.Milliseconds(), 10)
+		}
+		words = append(words, fmt.Sprintf("heard=%s silence=%d", heard, witness.LongestSilence.Milliseconds()))
+	}
+	if witness.IsFailingOver {
+		words = append(words, "failing-over")
+	}
+	return words
 }
 
 func (b *bench) number(text string) int {

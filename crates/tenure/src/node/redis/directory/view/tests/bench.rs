@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use tenure_core::{Timestamp, topology::HostPort};
+use tenure_core::{Timestamp, replicas::Witness, topology::HostPort};
 
 use super::events::{self, at};
 use crate::{
@@ -156,7 +156,7 @@ impl Bench {
 
     fn tell(&mut self, host: &str, text: &str) {
         let question = self.take_question(host);
-        let event = events::read(host, text, question, !self.subscribed.contains(host));
+        let event = events::read(self.now, host, text, question, !self.subscribed.contains(host));
         if matches!(event, Event::Closed | Event::Failed(_)) {
             self.subscribed.remove(host);
         } else if matches!(question, Some(Question::Primary { .. })) {
@@ -182,6 +182,11 @@ impl Bench {
                 let (host, ids) = split_word(expected);
                 expected = ids;
                 self.required_ids(&at(host))
+            }
+            "witness" => {
+                let (host, words) = split_word(expected);
+                expected = words;
+                words_of(self.view.witness_of(self.now, &at(host)))
             }
             _ => panic!("unknown expectation"),
         };
@@ -211,6 +216,20 @@ fn primary_of(finding: &Finding) -> &str {
     match finding {
         Finding::Primary { primary, .. } => primary.host(),
         Finding::Slots { map, .. } => map.nodes()[0].host(),
+    }
+}
+
+fn words_of(witness: Witness) -> Vec<String> {
+    match witness {
+        Witness::Nobody => Vec::new(),
+        Witness::ReplicasFailed => vec!["replicas-failed".to_owned()],
+        Witness::Sentinels { since_heard, longest_silence, is_failing_over } => {
+            let heard_ms = since_heard.map(|it| it.as_millis().to_string());
+            let heard = heard_ms.as_deref().unwrap_or("never");
+            let mut words = vec![format!("heard={heard} silence={}", longest_silence.as_millis())];
+            words.extend(is_failing_over.then(|| "failing-over".to_owned()));
+            words
+        }
     }
 }
 

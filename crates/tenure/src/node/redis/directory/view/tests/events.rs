@@ -1,8 +1,11 @@
 //! Reads the events of the cases.
 
+use std::time::Duration;
+
 use tenure_core::{
+    Timestamp,
     script::Answer,
-    topology::{Health, HostPort, Monitored, Opinion, SlotMap},
+    topology::{Health, Hearing, HostPort, Monitored, Opinion, SlotMap},
 };
 
 use crate::{
@@ -12,6 +15,7 @@ use crate::{
 
 /// The event of a host, which has this open question.
 pub(super) fn read(
+    now: Timestamp,
     host: &str,
     text: &str,
     question: Option<Question>,
@@ -36,7 +40,7 @@ pub(super) fn read(
         (Some(Question::Peers), ["primary", _, options @ ..]) => Reply::Peers(peers(host, options)),
         (Some(Question::Primary { with_peers }), ["primary", primary, options @ ..]) => {
             let peers = (with_peers || is_new_connection).then(|| peers(host, options));
-            Reply::Primary { report: report(primary, options), peers, is_new_connection }
+            Reply::Primary { report: report(now, primary, options), peers, is_new_connection }
         }
         _ => panic!("that does not fit the open question of {host}: {question:?}"),
     };
@@ -57,7 +61,7 @@ fn map(last_slot: i64, nodes: &[&str]) -> Reply {
     Reply::Slots(SlotMap::read(&Answer::Array(vec![Answer::Array(range)]), "").unwrap())
 }
 
-fn report(primary: &str, options: &[&str]) -> PrimaryReport {
+fn report(now: Timestamp, primary: &str, options: &[&str]) -> PrimaryReport {
     let epoch = option(options, "epoch=").map_or(1, |epoch| epoch.parse().unwrap());
     let health = match option(options, "health=") {
         None => Health::Up,
@@ -66,7 +70,12 @@ fn report(primary: &str, options: &[&str]) -> PrimaryReport {
         Some(other) => panic!("unknown health {other}"),
     };
     let opinion = Opinion { epoch, primary: at(primary) };
-    PrimaryReport { opinion, health, run_id: Some(primary.to_owned()), hearing: None }
+    let hearing = option(options, "silence=").map(|ms| Hearing {
+        reported: now,
+        silence: Duration::from_millis(ms.parse().unwrap()),
+        is_failing_over: options.contains(&"failing-over"),
+    });
+    PrimaryReport { opinion, health, run_id: Some(primary.to_owned()), hearing }
 }
 
 fn peers(host: &str, options: &[&str]) -> Peers {
