@@ -453,6 +453,9 @@ mod tests {
                 NodeWarning::ClockStepped,
                 NodeWarning::NumberAhead,
                 NodeWarning::Evicts,
+                NodeWarning::ReplicaGivenUp,
+                NodeWarning::NoWait,
+                NodeWarning::SlowReplicas,
             ] {
                 node_warning("a", warning, "cause");
             }
