@@ -270,6 +270,8 @@ func TestALaggingReplicaCostsNoConnection(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		u, replica := w.withReplica()
 		guard := w.hold(u.lock)
+		// By then the holder has opened the subscription that tells it of a restart.
+		time.Sleep(2 * watchAfter)
 		replica.fail("lagging")
 		dials := u.countDials()
 		w.stalls(func() error { return guard.Extend(w.Context(), ttl) })
