@@ -17,12 +17,12 @@ func (v *View) WitnessOf(now time.Time, address string) replicas.Witness {
 
 func (r *sentinelRules) witnessOf(now time.Time, address string, s *sources) replicas.Witness {
 	group := newTally(r.votes(true, s), s)
-	shown := filter(group.votes, func(vote sentinelVote) bool { return vote.report.Hearing.IsShown })
+	naming := filter(group.votes, func(vote sentinelVote) bool { return vote.report.Address == address })
+	shown := filter(naming, func(vote sentinelVote) bool { return vote.report.Hearing.IsShown })
 	// Sentinels that never say when they have heard the primary must not keep a dead replica counted for good.
-	if len(group.votes) > 0 && len(shown) == 0 {
+	if len(naming) > 0 && len(shown) == 0 {
 		return replicas.Witness{}
 	}
-	shown = filter(shown, func(vote sentinelVote) bool { return vote.report.Address == address })
 	age := func(vote sentinelVote) time.Duration {
 		return now.Sub(r.members[vote.source].reportedAt) + vote.report.Hearing.Silence
 	}

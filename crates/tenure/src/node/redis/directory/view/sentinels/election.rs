@@ -150,14 +150,13 @@ impl<'a> Election<'a> {
 
     /// When these sentinels have last heard from a primary.
     pub(super) fn witness_of(&self, now: Timestamp, primary: &HostPort) -> Witness {
+        let names_it = |vote: &Vote<'_>| vote.report.opinion.primary == *primary;
+        let hearing_of = |vote: &Vote<'_>| vote.report.hearing.filter(|_| names_it(vote));
+        let hearings = self.votes.iter().filter_map(hearing_of);
         // Sentinels that never say so must not keep a dead replica counted for good.
-        if !self.votes.is_empty() && self.votes.iter().all(|it| it.report.hearing.is_none()) {
+        if self.votes.iter().any(names_it) && hearings.clone().next().is_none() {
             return Witness::Nobody;
         }
-        let hearing_of = |vote: &Vote<'_>| {
-            vote.report.hearing.filter(|_| vote.report.opinion.primary == *primary)
-        };
-        let hearings = self.votes.iter().filter_map(hearing_of);
         let half = self.sources.listed().len().div_ceil(2);
         let has_half = |span: &Duration| {
             let is_recent =
