@@ -127,7 +127,7 @@ impl OpenLink<'_> {
     /// Records the round-trip time of the command that the last message has answered, if any. A
     /// command written before `measures_from` is not measured, since its time says nothing about
     /// the server.
-    pub(super) fn record_answer_time(&mut self, measures_from: Timestamp) {
+    pub(super) fn record_answer_time(&mut self, measures_from: Timestamp, is_look: bool) {
         let Some(written) = self.session.in_flight.take_answered() else { return };
         let last = &mut self.session.last_answer;
         let earlier = last.late_since;
@@ -135,7 +135,10 @@ impl OpenLink<'_> {
         let took = self.now.since(written);
         let is_late = self.link.rtt.delay_of(took) > Backlog::LONG_DELAY;
         if written >= measures_from {
-            self.link.rtt.record(self.now, took);
+            // A look travels with a request, whose round trip would otherwise count twice.
+            if !is_look {
+                self.link.rtt.record(self.now, took);
+            }
             last.late_since = is_late.then_some(earlier.unwrap_or(self.now));
             last.is_lasting = last.late_since.is_some_and(|since| written >= since);
             last.steady.record_answer(self.now, took);

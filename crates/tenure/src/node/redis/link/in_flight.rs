@@ -45,10 +45,7 @@ impl InFlight {
     pub(super) fn pop(&mut self) -> Option<Expected> {
         let expected = self.queue.pop_front()?;
         self.answered += 1;
-        // A look is no measure of the server's delay. One behind a `WAIT` has waited for the
-        // replicas, and one ahead of a request would count that request's delay twice.
-        let is_look = matches!(expected, Expected::Look { .. } | Expected::Confirmers);
-        self.last_answered = self.written.pop_front().filter(|_| !is_look);
+        self.last_answered = self.written.pop_front();
         Some(expected)
     }
 
@@ -76,7 +73,7 @@ impl InFlight {
         self.written.front().copied()
     }
 
-    /// If a command other than a look has been answered since the last call, returns when it was written.
+    /// If a command has been answered since the last call, returns when it was written.
     pub(super) const fn take_answered(&mut self) -> Option<Timestamp> {
         self.last_answered.take()
     }

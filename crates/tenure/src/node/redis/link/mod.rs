@@ -783,10 +783,14 @@ impl<'a> OpenLink<'a> {
     ///
     /// Returns an error if the connection must end.
     pub(super) fn handle_message(&mut self, incoming: Incoming) -> Result<(), NodeError> {
-        // Do not measure the answer to `WAIT`, whose time depends on the replicas.
-        let measures_from = if self.is_reply_due() { self.link.resumed } else { Timestamp::MAX };
+        // Do not measure the answer to `WAIT` or to the look behind it, whose times depend on the
+        // replicas.
+        let next = self.session.in_flight.iter().next();
+        let is_look = matches!(next, Some(Expected::Look { .. }));
+        let is_measured = self.is_reply_due() && !matches!(next, Some(Expected::Confirmers));
+        let measures_from = if is_measured { self.link.resumed } else { Timestamp::MAX };
         let result = self.dispatch_message(incoming);
-        self.record_answer_time(measures_from);
+        self.record_answer_time(measures_from, is_look);
         result
     }
 
