@@ -34,7 +34,9 @@ fn a_waiter_outlives_an_outage() {
         }
 
         assert!(line.served().is_empty());
-        assert_eq!(line.all_within(MAX_PAUSE * 2).len(), 5);
+        // After a restart, the first new lock waits a second for earlier holders to notice.
+        let grace = secs(u64::from(server_dies));
+        assert_eq!(line.all_within(MAX_PAUSE * 2 + grace).len(), 5);
     }
 }
 
