@@ -54,6 +54,31 @@ fn a_primary_whose_links_are_reset_and_then_stay_cut_grants_nothing() {
     assert_follows(&world, &group, &alice, &group.replicas()[0]);
 }
 
+/// The client may switch to the new primary between the old one's grant and the caller's next step.
+#[test]
+fn a_grant_that_arrives_with_the_news_of_a_failover_is_not_used() {
+    for lead_us in (0..1_500).step_by(50) {
+        let world = World::new();
+        let group = world.sentinel_group(1);
+        let successor = group.replicas().remove(0);
+        let alice = counting(&world, "alice", &group.url());
+        let _in_use = hold(&world, &alice.lock("other"));
+        let route = alice.route_to(&group.primary());
+        group.primary().isolate();
+        route.hold_replies();
+        let lock = alice.lock("k");
+        let tried = alice.start(async move { lock.try_acquire().await });
+        world.advance(ms(1));
+
+        group.fail_over_to(&successor);
+        world.advance(std::time::Duration::from_micros(lead_us));
+        route.heal();
+
+        let guard = world.finish(tried).unwrap().unwrap();
+        assert_eq!(successor.holders("k"), [guard.token().as_str()], "{lead_us} µs");
+    }
+}
+
 #[test]
 fn a_reset_of_the_links_alone_costs_no_time() {
     let world = World::new();
