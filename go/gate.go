@@ -66,6 +66,7 @@ func (q *localQueue) join(call intent) *caller {
 func (q *localQueue) awaitAdmission(ctx context.Context, me *caller) bool {
 	select {
 	case <-me.admission:
+		awaitOverdueEnd(ctx)
 		return true
 	case <-ctx.Done():
 	case <-q.lock.client.closing.Done():
@@ -80,6 +81,17 @@ func (q *localQueue) awaitAdmission(ctx context.Context, me *caller) bool {
 		q.recordTimeout(me)
 	}
 	return false
+}
+
+// awaitOverdueEnd lets a context end whose deadline has passed. Callers with one deadline admit each other as they give
+// up, before the next one's timer has fired. Its attempt would be abandoned at once, and then need an undo.
+func awaitOverdueEnd(ctx context.Context) {
+	if deadline, hasDeadline := ctx.Deadline(); hasDeadline && time.Until(deadline) <= 0 {
+		select {
+		case <-ctx.Done():
+		case <-time.After(shortPoll):
+		}
+	}
 }
 
 // The methods below need q.mu.
