@@ -292,8 +292,8 @@ func TestAServerThatKeepsHangingUpGetsNoStormOfRenewals(t *testing.T) {
 			time.Sleep(110 * time.Millisecond)
 		}
 		// A request that meets a dead connection is not counted, since it reaches no server.
-		// Nine rounds of checks fit into that time, and at most every other cut finds a subscription to break.
-		w.check(u.renewed() <= 9*leases+10*wire.MaxBatch, "it has sent %d renewals", u.renewed())
+		// Nine rounds of checks fit into that time, and each cut can break one subscription.
+		w.check(u.renewed() <= 9*leases+20*wire.MaxBatch, "it has sent %d renewals", u.renewed())
 		for _, guard := range guards {
 			w.ok(guard.Err())
 		}
