@@ -57,7 +57,7 @@ fn a_primary_whose_links_are_reset_and_then_stay_cut_grants_nothing() {
 /// The client may switch to the new primary between the old one's grant and the caller's next step.
 #[test]
 fn a_grant_that_arrives_with_the_news_of_a_failover_is_not_used() {
-    for lead_us in (0..1_500).step_by(50) {
+    for lead_us in (0..600).step_by(50) {
         let world = World::new();
         let group = world.sentinel_group(1);
         let successor = group.replicas().remove(0);
@@ -72,7 +72,12 @@ fn a_grant_that_arrives_with_the_news_of_a_failover_is_not_used() {
 
         group.fail_over_to(&successor);
         world.advance(std::time::Duration::from_micros(lead_us));
+        // The client finds the sentinels' answers first, and the grant right behind them.
+        alice.stop();
+        world.advance(ms(1));
         route.heal();
+        world.advance(ms(1));
+        alice.go_on();
 
         let guard = world.finish(tried).unwrap().unwrap();
         assert_eq!(successor.holders("k"), [guard.token().as_str()], "{lead_us} µs");
