@@ -258,7 +258,10 @@ impl LinkHandle {
 
     /// The error of a request that has timed out, if the link is waiting for counted replicas.
     pub(super) fn blocking_replicas(&self) -> Option<NodeError> {
-        let error = node::Link::unconfirmed(self).filter(|_| self.read(Link::awaits_replicas))?;
+        if !self.read(Link::awaits_replicas) {
+            return None;
+        }
+        let error = node::Link::unconfirmed(self)?;
         Some(error.with_source("they have not answered in time"))
     }
 

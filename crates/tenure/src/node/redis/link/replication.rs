@@ -130,7 +130,10 @@ impl OpenLink<'_> {
         let Unacknowledged { replies, wait } =
             mem::take(&mut self.session.replication.unacknowledged);
         // A `WAIT` behind no write succeeds without any replica, and says nothing about them.
-        let Some(wait) = wait.filter(|_| !replies.is_empty()) else { return Ok(()) };
+        if replies.is_empty() {
+            return Ok(());
+        }
+        let Some(wait) = wait else { return Ok(()) };
         let Err(Unconfirmed { error, is_in_doubt }) =
             self.link.replicas.judge(self.now, wait, look)
         else {

@@ -150,18 +150,18 @@ impl<'a> Election<'a> {
 
     /// When these sentinels have last heard from a primary.
     pub(super) fn witness_of(&self, now: Timestamp, primary: &HostPort) -> Witness {
-        let names_it = |vote: &Vote<'_>| vote.report.opinion.primary == *primary;
-        let hearing_of = |vote: &Vote<'_>| vote.report.hearing.filter(|_| names_it(vote));
-        let hearings = self.votes.iter().filter_map(hearing_of);
-        // Sentinels that never say so must not keep a dead replica counted for good.
-        if self.votes.iter().any(names_it) && hearings.clone().next().is_none() {
+        let naming = self.votes.iter().filter(|vote| vote.report.opinion.primary == *primary);
+        let hearings = naming.clone().filter_map(|vote| vote.report.hearing);
+        // If the sentinels do not report when they last heard the primary, ignore them. A dead
+        // replica would otherwise stay counted forever.
+        if naming.clone().next().is_some() && hearings.clone().next().is_none() {
             return Witness::Nobody;
         }
         let half = self.sources.listed().len().div_ceil(2);
         let has_half = |span: &Duration| {
             let is_recent =
-                |vote: &&Vote<'_>| hearing_of(vote).is_some_and(|it| it.age(now) <= *span);
-            self.count_sentinels(self.votes.iter().filter(is_recent)) >= half
+                |vote: &&Vote<'_>| vote.report.hearing.is_some_and(|it| it.age(now) <= *span);
+            self.count_sentinels(naming.clone().filter(is_recent)) >= half
         };
         Witness::Sentinels {
             since_heard: hearings.clone().map(|it| it.age(now)).filter(has_half).min(),
