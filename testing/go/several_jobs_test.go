@@ -1,0 +1,81 @@
+// The service with several jobs of docs/jobs.md as it is printed.
+package user
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"example.com/tenure"
+	"github.com/alicebob/miniredis/v2"
+	"golang.org/x/sync/errgroup"
+)
+
+func runJobs(stopping context.Context, client *tenure.Client) error {
+	jobs, stopping := errgroup.WithContext(stopping)
+	options := tenure.Options{MaxHold: time.Hour, Class: "job"}
+	jobs.Go(func() error {
+		lock := client.Lock("nightly-report", options)
+		period := tenure.Period{Cron: "0 3 * * *", Zone: "UTC", Retries: 1}
+		return lock.RunScheduled(stopping, period, 10*time.Minute, sendReport)
+	})
+	jobs.Go(func() error {
+		lock := client.Lock("sweep-carts", options)
+		period := tenure.Period{Every: 5 * time.Minute}
+		return lock.RunScheduled(stopping, period, time.Minute, sweepCarts)
+	})
+	err := jobs.Wait()
+	return errors.Join(err, client.Close())
+}
+
+// startedSweeps passes each sweep to the test, as a channel for its result.
+var startedSweeps = make(chan chan error)
+
+func sweepCarts(ctx context.Context, _ *tenure.JobRun) error {
+	result := make(chan error)
+	startedSweeps <- result
+	return errors.Join(<-result, ctx.Err())
+}
+
+func TestThePrintedJobsRunSideBySideAndStopTogether(t *testing.T) {
+	server := miniredis.RunT(t)
+	other := open(t, server)
+	nightly := tenure.Period{Cron: "0 3 * * *", Zone: "UTC"}
+	sweeping := tenure.Period{Every: 5 * time.Minute}
+	expectCall := func(key string, period tenure.Period, wanted tenure.JobOutcome) {
+		t.Helper()
+		work := func(context.Context, *tenure.JobRun) error { return nil }
+		outcome, err := other.Lock(key, options).Once(t.Context(), period, 0, work)
+		expect(t, err, nil)
+		if outcome != wanted {
+			t.Errorf("the outcome of %s is %v, want %v", key, outcome, wanted)
+		}
+	}
+	// Both jobs have run before, so the service catches up on both at once.
+	scheduled := time.Date(2027, time.March, 15, 3, 0, 0, 0, time.UTC)
+	server.SetTime(scheduled.Add(-24 * time.Hour))
+	expectCall("nightly-report", nightly, tenure.JobRan)
+	expectCall("sweep-carts", sweeping, tenure.JobRan)
+	server.SetTime(scheduled)
+
+	stopping, stop := context.WithCancel(t.Context())
+	defer stop()
+	client := open(t, server)
+	stopped := make(chan error, 1)
+	go func() { stopped <- runJobs(stopping, client) }()
+	report := receive(t, startedReports)
+	sweep := receive(t, startedSweeps)
+
+	// The next sweep is due while the report still runs.
+	stop()
+	server.SetTime(scheduled.Add(5 * time.Minute))
+	sweep <- nil
+	report.result <- nil
+	expect(t, receive(t, stopped), nil)
+
+	expectCall("nightly-report", nightly, tenure.JobDone)
+	expectCall("sweep-carts", sweeping, tenure.JobRan)
+	_, err := client.Lock("sweep-carts", options).TryAcquire(t.Context())
+	expect(t, err, tenure.ErrClosed)
+}
