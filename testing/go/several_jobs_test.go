@@ -21,20 +21,20 @@ func runJobs(stopping context.Context, client *tenure.Client) error {
 		return lock.RunScheduled(stopping, period, 10*time.Minute, sendReport)
 	})
 	jobs.Go(func() error {
-		lock := client.Lock("sweep-carts", options)
-		period := tenure.Period{Every: 5 * time.Minute}
-		return lock.RunScheduled(stopping, period, time.Minute, sweepCarts)
+		lock := client.Lock("hourly-cleanup", options)
+		period := tenure.Period{Cron: "0 * * * *", Zone: "UTC"}
+		return lock.RunScheduled(stopping, period, 10*time.Minute, cleanUp)
 	})
 	err := jobs.Wait()
 	return errors.Join(err, client.Close())
 }
 
-// startedSweeps passes each sweep to the test, as a channel for its result.
-var startedSweeps = make(chan chan error)
+// startedCleanups passes each cleanup to the test, as a channel for its result.
+var startedCleanups = make(chan chan error)
 
-func sweepCarts(ctx context.Context, _ *tenure.JobRun) error {
+func cleanUp(ctx context.Context, _ *tenure.JobRun) error {
 	result := make(chan error)
-	startedSweeps <- result
+	startedCleanups <- result
 	return errors.Join(<-result, ctx.Err())
 }
 
@@ -42,7 +42,7 @@ func TestThePrintedJobsRunSideBySideAndStopTogether(t *testing.T) {
 	server := miniredis.RunT(t)
 	other := open(t, server)
 	nightly := tenure.Period{Cron: "0 3 * * *", Zone: "UTC"}
-	sweeping := tenure.Period{Every: 5 * time.Minute}
+	hourly := tenure.Period{Cron: "0 * * * *", Zone: "UTC"}
 	expectCall := func(key string, period tenure.Period, wanted tenure.JobOutcome) {
 		t.Helper()
 		work := func(context.Context, *tenure.JobRun) error { return nil }
@@ -56,7 +56,7 @@ func TestThePrintedJobsRunSideBySideAndStopTogether(t *testing.T) {
 	scheduled := time.Date(2027, time.March, 15, 3, 0, 0, 0, time.UTC)
 	server.SetTime(scheduled.Add(-24 * time.Hour))
 	expectCall("nightly-report", nightly, tenure.JobRan)
-	expectCall("sweep-carts", sweeping, tenure.JobRan)
+	expectCall("hourly-cleanup", hourly, tenure.JobRan)
 	server.SetTime(scheduled)
 
 	stopping, stop := context.WithCancel(t.Context())
@@ -65,17 +65,17 @@ func TestThePrintedJobsRunSideBySideAndStopTogether(t *testing.T) {
 	stopped := make(chan error, 1)
 	go func() { stopped <- runJobs(stopping, client) }()
 	report := receive(t, startedReports)
-	sweep := receive(t, startedSweeps)
+	cleanup := receive(t, startedCleanups)
 
-	// The next sweep is due while the report still runs.
+	// The next cleanup is due while the report still runs.
 	stop()
-	server.SetTime(scheduled.Add(5 * time.Minute))
-	sweep <- nil
+	server.SetTime(scheduled.Add(time.Hour))
+	cleanup <- nil
 	report.result <- nil
 	expect(t, receive(t, stopped), nil)
 
 	expectCall("nightly-report", nightly, tenure.JobDone)
-	expectCall("sweep-carts", sweeping, tenure.JobRan)
-	_, err := client.Lock("sweep-carts", options).TryAcquire(t.Context())
+	expectCall("hourly-cleanup", hourly, tenure.JobRan)
+	_, err := client.Lock("hourly-cleanup", options).TryAcquire(t.Context())
 	expect(t, err, tenure.ErrClosed)
 }
