@@ -1,4 +1,4 @@
-// The recipes of docs/jobs.md as they are printed, each with its real scheduler.
+// The recipes of docs/job-schedulers.md as they are printed, each with its real scheduler.
 package user
 
 import (
@@ -52,7 +52,7 @@ func startGocron(client *tenure.Client) (gocron.Scheduler, error) {
 
 func TestTheManualPrintsTheseSchedulers(t *testing.T) {
 	for _, function := range []string{"report", "runCron", "startGocron"} {
-		isPrinted(t, "schedulers_test.go", function, "jobs.md")
+		isPrinted(t, "schedulers_test.go", function, "job-schedulers.md")
 	}
 }
 

@@ -1,5 +1,5 @@
-// The code of docs/jobs.md runs as printed, each instance in a process with its real scheduler or
-// framework.
+// The code of docs/jobs.md and docs/job-schedulers.md runs as printed, each instance in a process
+// with its real scheduler or framework.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -22,7 +22,8 @@ function blocksOf(page) {
   return Array.from(text.matchAll(/^```[jt]s\n(.*?)^```/gms), (match) => match[1]);
 }
 
-const [LOOP, NESTJS_LOOP, NODE_CRON] = blocksOf("docs/jobs.md");
+const [LOOP, NESTJS_LOOP] = blocksOf("docs/jobs.md");
+const [NODE_CRON] = blocksOf("docs/job-schedulers.md");
 
 /** What the page says to make of the recipe for node-cron, in NestJS. */
 const NESTJS_CRON = `
@@ -38,7 +39,9 @@ const NESTJS_CRON = `
   }`;
 
 test("the code is the same in Chinese", () => {
-  assert.deepEqual(blocksOf("docs/zh-CN/jobs.md"), [LOOP, NESTJS_LOOP, NODE_CRON]);
+  for (const page of ["jobs.md", "job-schedulers.md"]) {
+    assert.deepEqual(blocksOf(`docs/zh-CN/${page}`), blocksOf(`docs/${page}`));
+  }
 });
 
 function urlOf(source) {

@@ -1,4 +1,4 @@
-"""The recipe of docs/jobs.md runs as printed, each instance in a process with APScheduler."""
+"""The recipe of docs/job-schedulers.md runs as printed, in processes with APScheduler."""
 
 import os
 import signal
@@ -89,7 +89,7 @@ def recipe(url, key):
     """The recipe, with the test's server, key and time."""
     # Half a day away, so that no period ends during the test.
     hour = (datetime.now(timezone.utc).hour + 12) % 24
-    (recipe,) = [code for code in snippets("docs/jobs.md") if "apscheduler" in code]
+    (recipe,) = [code for code in snippets("docs/job-schedulers.md") if "apscheduler" in code]
     recipe = recipe.replace('"redis://127.0.0.1:6379"', f"{url!r}, **{OPTIONS!r}")
     recipe = recipe.replace("nightly-report", key)
     return recipe.replace("0 3 * * *", f"0 {hour} * * *").replace("hour=3", f"hour={hour}")

@@ -5,15 +5,16 @@ use super::suite::Paths;
 #[rustfmt::skip]
 pub(super) const PYTHON: Paths = &[
     "README.md", "docs/acl.md", "docs/addresses.md", "docs/fencing.md", "docs/flash-sales.md",
-    "docs/guarded-writes.md", "docs/jobs.md", "docs/keys.md", "docs/leader.md", "docs/migrating.md",
-    "docs/migration-tables.md", "docs/python.md", "docs/python-reference.md", "docs/recipes.md",
-    "docs/shares.md", "docs/tracing.md", "docs/tutorial.md", "docs/examples/shop.py",
+    "docs/guarded-writes.md", "docs/job-schedulers.md", "docs/jobs.md", "docs/keys.md",
+    "docs/leader.md", "docs/migrating.md", "docs/migration-tables.md", "docs/python.md",
+    "docs/python-reference.md", "docs/recipes.md", "docs/shares.md", "docs/tracing.md",
+    "docs/tutorial.md", "docs/examples/shop.py",
 ];
 
 #[rustfmt::skip]
 pub(super) const NODE: Paths = &[
-    "docs/addresses.md", "docs/flash-sales.md", "docs/jobs.md", "docs/leader.md", "docs/node.md",
-    "docs/node-reference.md", "docs/tracing.md",
+    "docs/addresses.md", "docs/flash-sales.md", "docs/job-schedulers.md", "docs/jobs.md",
+    "docs/leader.md", "docs/node.md", "docs/node-reference.md", "docs/tracing.md",
 ];
 
 #[rustfmt::skip]
@@ -24,9 +25,9 @@ pub(super) const GO: Paths = &[
 
 #[rustfmt::skip]
 pub(super) const GO_INTEGRATION: Paths = &[
-    "docs/flash-sales.md", "docs/go.md", "docs/go-reference.md", "docs/jobs.md", "docs/keys.md",
-    "docs/leader.md", "docs/metrics.md", "docs/monitoring.md", "docs/recipes.md", "docs/shares.md",
-    "docs/tracing.md",
+    "docs/flash-sales.md", "docs/go.md", "docs/go-reference.md", "docs/job-schedulers.md",
+    "docs/jobs.md", "docs/keys.md", "docs/leader.md", "docs/metrics.md", "docs/monitoring.md",
+    "docs/recipes.md", "docs/shares.md", "docs/tracing.md",
 ];
 
 #[rustfmt::skip]
@@ -44,7 +45,7 @@ pub(super) const LIBRARY: Paths = &[
 
 #[rustfmt::skip]
 pub(super) const COMMAND: Paths = &[
-    "docs/acl.md", "docs/addresses.md", "docs/command.md", "docs/jobs.md", "docs/json.md",
+    "docs/acl.md", "docs/addresses.md", "docs/command.md", "docs/job-schedulers.md", "docs/json.md",
     "docs/leader.md", "docs/monitoring.md", "docs/production.md", "docs/schedules.md",
     "docs/examples/nightly.sh", "docs/man/",
 ];

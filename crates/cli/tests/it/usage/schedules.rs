@@ -1,5 +1,5 @@
-//! What docs/jobs.md and docs/leader.md show for cron, systemd and containers, run as the user of
-//! docs/acl.md.
+//! What docs/job-schedulers.md and docs/leader.md show for cron, systemd and containers, run as the
+//! user of docs/acl.md.
 
 use std::{
     fs,
@@ -16,7 +16,7 @@ use tenure_testkit::{
 
 use crate::TENURE;
 
-const DOCUMENT: &str = include_str!("../../../../../docs/jobs.md");
+const DOCUMENT: &str = include_str!("../../../../../docs/job-schedulers.md");
 const LEADERS: &str = include_str!("../../../../../docs/leader.md");
 const REFERENCE: &str = include_str!("../../../../../docs/schedules.md");
 const PERMISSIONS: &str = include_str!("../../../../../docs/acl.md");
@@ -30,7 +30,7 @@ fn blocks<'a>(document: &'a str, language: &str) -> Vec<&'a str> {
 
 #[test]
 fn both_languages_show_the_same_schedules() {
-    let chinese = include_str!("../../../../../docs/zh-CN/jobs.md");
+    let chinese = include_str!("../../../../../docs/zh-CN/job-schedulers.md");
     for language in ["crontab", "ini", "yaml"] {
         assert!(!blocks(DOCUMENT, language).is_empty());
         assert_eq!(blocks(DOCUMENT, language), blocks(chinese, language));
