@@ -71,6 +71,7 @@ func (w *world) useTheDataOfTheRecipe(client *Client) {
 		p.SAdd(ctx, orders, "a")
 	}))
 	w.ok(guard.Data().Read(ctx, "SISMEMBER", orders, "a").Err())
+	w.ok(guard.Data().Read(ctx, "SMISMEMBER", orders, "a", "b").Err())
 	w.ok(guard.Data().Read(ctx, "GET", stock).Err())
 	w.ok(guard.Release(ctx))
 }

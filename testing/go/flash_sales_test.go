@@ -22,11 +22,11 @@ func sellAll(
 ) (map[string]bool, error) {
 	stockKey := "stock:" + sku
 	ordersKey := "{stock:" + sku + "}:orders"
-	reads := [][]any{{"GET", stockKey}}
+	lookup := []any{"SMISMEMBER", ordersKey}
 	for _, order := range orders {
-		reads = append(reads, []any{"SISMEMBER", ordersKey, order.ID})
+		lookup = append(lookup, order.ID)
 	}
-	replies, err := guard.Data().ReadAll(ctx, reads...)
+	replies, err := guard.Data().ReadAll(ctx, []any{"GET", stockKey}, lookup)
 	if err != nil {
 		return nil, err
 	}
@@ -34,19 +34,19 @@ func sellAll(
 	if err != nil {
 		return nil, err
 	}
+	isStored, err := replies[1].BoolSlice()
+	if err != nil {
+		return nil, err
+	}
 	var sold []any
-	results := map[string]bool{}
+	results := make(map[string]bool, len(orders))
 	for i, order := range orders {
-		isStored, err := replies[i+1].Bool()
-		if err != nil {
-			return nil, err
-		}
-		isNewSale := !isStored && order.Value <= left
+		isNewSale := !isStored[i] && order.Value <= left
 		if isNewSale {
 			sold = append(sold, order.ID)
 			left -= order.Value
 		}
-		results[order.ID] = isStored || isNewSale
+		results[order.ID] = isStored[i] || isNewSale
 	}
 	if len(sold) == 0 {
 		return results, nil

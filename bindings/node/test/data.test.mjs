@@ -128,6 +128,15 @@ test("several reads keep each null in its place", async (t) => {
   }
 });
 
+test("one read looks up 7000 members and no more", async (t) => {
+  const { data } = await openShop(t);
+  const set = uniqueKey();
+  await data.commit([["SADD", set, 1, 6_999]]);
+  const lookUp = (count) => data.read("SMISMEMBER", set, ...Array(count).keys());
+  assert.deepEqual(await lookUp(7_000), [0, 1, ...Array(6_997).fill(0), 1]);
+  await assert.rejects(lookUp(7_001), invalid(/more than 7000 arguments; split it/));
+});
+
 test("one failing read fails the call, and is named", async (t) => {
   const { stock, data } = await openShop(t);
   const good = ["GET", stock];

@@ -73,6 +73,13 @@ def test_several_reads_keep_each_nil_in_its_place(data, key):
         assert data.read_all([read]) == [data.read(*read)]
 
 
+def test_one_read_looks_up_7000_members_and_no_more(data: tenure.Data, key: str) -> None:
+    data.commit([("SADD", key, 1, 6_999)])
+    assert data.read("SMISMEMBER", key, *range(7_000)) == [0, 1, *[0] * 6_997, 1]
+    with pytest.raises(tenure.Invalid, match="more than 7000 arguments; split it"):
+        data.read("SMISMEMBER", key, *range(7_001))
+
+
 def test_one_failing_read_fails_the_call_and_is_named(data, key):
     data.commit([("SET", key, 9)])
     with pytest.raises(tenure.Invalid, match=r"command 2 \(HLEN\).*WRONGTYPE"):

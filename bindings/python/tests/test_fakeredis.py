@@ -47,6 +47,12 @@ def test_read_all_keeps_the_place_of_a_missing_value(fake):
         assert guard.data.read_all(reads) == [None, b"5", [b"tea", b"2"]]
 
 
+def test_one_read_looks_up_several_members(fake: tenure.Client) -> None:
+    with fake.lock(LOCK).acquire() as guard:
+        guard.data.commit([("SADD", "{stock}:orders", "b")])
+        assert guard.data.read("SMISMEMBER", "{stock}:orders", "a", "b") == [0, 1]
+
+
 def test_the_server_refuses_a_holder_that_has_not_noticed_its_loss(fake_url, r):
     client = tenure.Client(fake_url, **OPTIONS)
     with client, pytest.raises(tenure.Refused), client.lock(LOCK).acquire() as guard:

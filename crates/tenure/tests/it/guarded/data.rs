@@ -105,6 +105,25 @@ fn several_reads_keep_their_places() {
 }
 
 #[test]
+fn one_read_looks_up_7000_members_and_no_more() {
+    with_each_kind(|kind| {
+        let set = unique_key("set");
+        let guard = hold_at(&shared(kind).url());
+        let data = guard.data();
+        data.commit([cmd("SADD", &set).args([1, 6_999])]).unwrap();
+        let look_up = |count: u32| data.read::<Vec<bool>>(cmd("SMISMEMBER", &set).args(0..count));
+
+        let expected: Vec<_> = (0..7_000).map(|member| member == 1 || member == 6_999).collect();
+        assert_eq!(look_up(7_000).unwrap(), expected);
+        // The second count is beyond the limit of Lua's `unpack`.
+        for count in [7_001, 8_001] {
+            assert_fails(look_up(count), ErrorKind::Invalid, "more than 7000 arguments; split it");
+        }
+        assert_fails(look_up(0), ErrorKind::Invalid, "wrong number of arguments");
+    });
+}
+
+#[test]
 fn a_value_arrives_whole_or_is_refused_for_its_size() {
     let server = private().start();
     let guard = hold_at(&server.url());

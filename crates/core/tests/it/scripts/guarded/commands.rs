@@ -19,7 +19,7 @@ const READS: &str = "\
     HMGET hash missing a,HGETALL hash,HEXISTS hash a,HLEN hash,LINDEX list 1,LLEN list,\
     LRANGE list 0 -1,SCARD set,SISMEMBER set 1,SMEMBERS set,ZCARD zset,ZCOUNT zset 1 1,\
     ZRANGE zset 0 -1 WITHSCORES,ZRANGEBYSCORE zset 1 2 LIMIT 1 1,ZRANK zset b,ZSCORE zset b,\
-    XLEN stream,XRANGE stream - +";
+    XLEN stream,XRANGE stream - +,SMISMEMBER set 2 3 1,SMISMEMBER missing 1";
 
 const DATA: &str = "\
     SET text 7 EX 60,HSET hash a 1,RPUSH list a b c,SADD set 1 2,ZADD zset 1 a 2 b,\
@@ -148,6 +148,17 @@ fn keys_and_values_may_have_any_bytes() {
             assert_eq!(read.run(node), Value::Bulk(bytes));
         }
     });
+}
+
+/// Redis 6.0 is such a server.
+#[test]
+fn a_read_that_the_server_lacks_is_refused_by_its_name() {
+    for kind in ServerKind::ALL {
+        let node = &mut Node::start_with(kind, &["--rename-command", "SMISMEMBER", "HIDDEN"]);
+        hold(node);
+        let read = Guarded::read("SMISMEMBER set 1");
+        read.assert_refused(node, "NOTALLOWED command 1 (SMISMEMBER)");
+    }
 }
 
 #[test]

@@ -25,7 +25,7 @@ const DATA_KEYS: &str =
 const LOCK_KEYS: &str = "order:7, order:8, {order}:9, {order:7}:tenure.fence, a:tenure:fence, \
     a:tenure.queue, a:tenure:shares, {job}:tenure.run.daily, a:tenure.commit.2";
 
-/// Each read that can be guarded, and more of those whose replies have a nil.
+/// Each read that the release can guard, and more of those whose replies have a nil.
 const READS: &str = "GET text, GET none, GETBIT text 2, EXISTS text, TYPE list, TTL hash, \
     PTTL hash, HGET hash a, HGET hash z, HMGET hash z a z, HMGET none a, HGETALL hash, \
     HEXISTS hash a, HLEN hash, LINDEX list 9, LLEN list, LRANGE list 0 -1, SCARD set, \
@@ -136,13 +136,17 @@ fn writes(node: &mut Node) -> String {
     lines.find(|line| line.starts_with("rdb_changes_since_last_save:")).unwrap().to_owned()
 }
 
-/// Whether two effects differ only as intended: in the reply to a call that lacks a permission.
+/// Whether two effects differ only as intended: in the list of reads that a refusal names, or in the
+/// reply to a call that lacks a permission.
 fn differs_as_intended(case: &Case, copy: usize, released: &Effect, today: &Effect) -> bool {
     let Some(before) = released.reply.error() else { return false };
     if today.data != released.data {
         return false;
     }
     let now = today.reply.error().unwrap_or_default();
+    if now.replace("SMISMEMBER, ", "") == before {
+        return true;
+    }
     // The release took a lock's key that the user may not read for a lost grant.
     if now.contains("the check needs GET") && case.copies[copy].rules.starts_with("-get (") {
         return before.starts_with("NOTHELD") || before.starts_with("NOTALLOWED");

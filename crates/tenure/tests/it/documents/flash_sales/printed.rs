@@ -10,17 +10,16 @@ async fn sell_all(
 ) -> Result<HashMap<String, bool>, Error> {
     let stock_key = format!("stock:{sku}");
     let orders_key = format!("{{stock:{sku}}}:orders");
-    let mut reads: Vec<_> = orders
-        .iter()
-        .map(|(id, _)| cmd("SISMEMBER", &orders_key).arg(id))
-        .collect();
-    reads.push(cmd("GET", &stock_key));
-    let mut replies: Vec<Option<i64>> = lease.data().read_all(reads).await?;
-    let mut left = replies.pop().flatten().ok_or("the stock is missing")?;
+    let reads = [
+        cmd("GET", &stock_key),
+        cmd("SMISMEMBER", &orders_key).args(orders.iter().map(|(id, _)| id)),
+    ];
+    let (stock, found): (Option<i64>, Vec<bool>) =
+        lease.data().read_all(reads).await?;
+    let mut left = stock.ok_or("the stock is missing")?;
     let mut sold = Vec::new();
     let mut results = HashMap::new();
-    for ((id, quantity), reply) in orders.into_iter().zip(replies) {
-        let is_stored = reply == Some(1);
+    for ((id, quantity), is_stored) in orders.into_iter().zip(found) {
         let is_new_sale = !is_stored && quantity <= left;
         if is_new_sale {
             sold.push(id.clone());
