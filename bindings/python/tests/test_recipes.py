@@ -152,6 +152,22 @@ async def test_the_recipe_for_asyncio_stores_each_sale_that_it_confirms(aio, r):
         assert r.smembers("{stock:7}:orders") == confirmed
 
 
+def test_a_form_that_is_submitted_many_times_places_one_order(
+    blocking: tenure.Client, r: redis.Redis, key: str
+) -> None:
+    submit_once = recipe("submit_once", client=blocking)
+    place_order = Mock(side_effect=[ConnectionError, "order 1", "order 2"])
+    with pytest.raises(ConnectionError):
+        submit_once(7, key, place_order)
+
+    with ThreadPoolExecutor(BUYERS) as pool:
+        results = list(pool.map(lambda _: submit_once(7, key, place_order), range(BUYERS)))
+    assert results == ["order 1"] * BUYERS
+    assert submit_once(7, key, place_order) == "order 1"
+    assert submit_once(8, key, place_order) == "order 2"
+    assert r.ttl(f"submission:7:{key}") > 0
+
+
 @pytest.fixture
 def flash_sale():
     """The functions of the page on flash sales, with a spy that sees each batch."""
