@@ -6,8 +6,10 @@ import (
 	"database/sql"
 	"errors"
 	"io"
+	"log"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/signal"
 	"regexp"
@@ -21,6 +23,8 @@ import (
 	"github.com/alicebob/miniredis/v2"
 	"github.com/redis/go-redis/v9"
 )
+
+var errSoldOut = errors.New("sold out")
 
 func deductInRedis(ctx context.Context, client *tenure.Client, orderID string) error {
 	lock := client.Lock("{stock:7}:lock", tenure.Options{MaxHold: time.Minute})
@@ -40,7 +44,7 @@ func deductInRedis(ctx context.Context, client *tenure.Client, orderID string) e
 			return err
 		}
 		if left <= 0 {
-			return errors.New("sold out")
+			return errSoldOut
 		}
 		return guard.Data().Commit(ctx, func(p redis.Pipeliner) {
 			p.Set(ctx, "stock:7", left-1, 0)
@@ -83,6 +87,26 @@ func deductInSQL(ctx context.Context, client *tenure.Client, db *sql.DB, orderID
 	})
 }
 
+func putOrder(client *tenure.Client) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		err := deductInRedis(r.Context(), client, r.PathValue("id"))
+		switch {
+		case err == nil:
+			w.WriteHeader(http.StatusOK)
+		case errors.Is(err, errSoldOut):
+			http.Error(w, "sold out", http.StatusConflict)
+		case errors.Is(err, tenure.ErrBusy), errors.Is(err, tenure.ErrUnavailable),
+			errors.Is(err, tenure.ErrLost), errors.Is(err, tenure.ErrClosed):
+			log.Print(err)
+			w.Header().Set("Retry-After", "1")
+			http.Error(w, "pending", http.StatusServiceUnavailable)
+		default:
+			log.Print(err)
+			http.Error(w, "internal error", http.StatusInternalServerError)
+		}
+	}
+}
+
 func serveUntilSignal(client *tenure.Client, server *http.Server, listener net.Listener) error {
 	defer client.Close()
 	stopping, cancel := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
@@ -101,10 +125,10 @@ func serveUntilSignal(client *tenure.Client, server *http.Server, listener net.L
 func TestTheManualPrintsTheseRecipes(t *testing.T) {
 	own, err := os.ReadFile("recipes_test.go")
 	expect(t, err, nil)
-	for page, count := range map[string]int{"go.md": 2, "go-reference.md": 1, "zh-CN/go.md": 2, "zh-CN/go-reference.md": 1} {
+	for page, count := range map[string]int{"go.md": 3, "go-reference.md": 1, "zh-CN/go.md": 3, "zh-CN/go-reference.md": 1} {
 		text, err := os.ReadFile("../../docs/" + page)
 		expect(t, err, nil)
-		recipes := regexp.MustCompile(`(?ms)^func (deductIn|serveUntil).*?^}$`).FindAllString(string(text), -1)
+		recipes := regexp.MustCompile(`(?ms)^func (deductIn|putOrder|serveUntil).*?^}$`).FindAllString(string(text), -1)
 		if len(recipes) != count {
 			t.Errorf("%s has %d recipes, want %d", page, len(recipes), count)
 		}
@@ -140,6 +164,51 @@ func TestTheRecipesSellEachOrderOnce(t *testing.T) {
 
 func TestTheRecipeFailsOnAMissingStock(t *testing.T) {
 	expect(t, deductInRedis(t.Context(), open(t, miniredis.RunT(t)), "a"), redis.Nil)
+}
+
+func TestTheHandlerHasAStatusForEachOutcome(t *testing.T) {
+	server := miniredis.RunT(t)
+	var losesLock atomic.Bool
+	trouble := afterCommand(func() error {
+		if losesLock.Load() {
+			server.Del("{stock:7}:lock")
+		}
+		return nil
+	})
+	hooks := tenure.WithHooks(func(rdb *redis.Client) { rdb.AddHook(trouble) })
+	client, err := tenure.OpenURL("redis://"+server.Addr(), hooks)
+	expect(t, err, nil)
+	defer client.Close()
+	mux := http.NewServeMux()
+	mux.Handle("PUT /orders/{id}", putOrder(client))
+	expectStatus := func(orderID string, wanted int) {
+		t.Helper()
+		response := httptest.NewRecorder()
+		mux.ServeHTTP(response, httptest.NewRequest(http.MethodPut, "/orders/"+orderID, nil))
+		asksForRetry := response.Header().Get("Retry-After") != ""
+		if response.Code != wanted || asksForRetry != (wanted == http.StatusServiceUnavailable) {
+			t.Errorf("order %s gets %d with %v, want %d", orderID, response.Code, response.Header(), wanted)
+		}
+	}
+
+	expectStatus("early", http.StatusInternalServerError)
+	expect(t, server.Set("stock:7", "1"), nil)
+	expectStatus("a", http.StatusOK)
+	expectStatus("a", http.StatusOK)
+	expectStatus("b", http.StatusConflict)
+
+	expect(t, server.Set("stock:7", "1"), nil)
+	losesLock.Store(true)
+	expectStatus("lost", http.StatusServiceUnavailable)
+	losesLock.Store(false)
+	expect(t, server.Set("{stock:7}:lock", "a rival"), nil)
+	expectStatus("busy", http.StatusServiceUnavailable)
+	server.SetError("LOADING the data")
+	expectStatus("unavailable", http.StatusServiceUnavailable)
+	server.SetError("")
+	client.Close()
+	expectStatus("closed", http.StatusServiceUnavailable)
+	server.CheckGet(t, "stock:7", "1")
 }
 
 // afterCommand is a hook of go-redis that runs after each successful command, and can fail it.

@@ -1,11 +1,14 @@
 // The guide's sale, and its advice on errors and on shutting down, in the trouble that it is for.
 
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
+import { createServer } from "node:http";
 import { test } from "node:test";
 
 import { TenureError } from "tenure";
 
+import { load, snippets } from "./support/manual.mjs";
 import { start } from "./support/programs.mjs";
 import { startProxy } from "./support/proxy.mjs";
 import { recipe } from "./support/recipes.mjs";
@@ -88,6 +91,36 @@ test("the manual's recipe sells each item once", async (t) => {
   assert.deepEqual(await Promise.all(Array.from({ length: 8 }, sell)), sales, "after a retry");
   assert.equal(await server.get(`${prefix}stock:7`), "0");
   assert.equal(await server.scard(`${prefix}{stock:7}:orders`), 5);
+});
+
+test("the guide's handler has a status for each outcome", async (t) => {
+  const printed = snippets("docs/node.md").filter((code) => code.includes("deductInRedis("));
+  const { putOrder } = await load(`${printed.join("")}export { putOrder };`);
+  const prefix = `${uniqueKey()}:`;
+  const client = connectWithin(t, prefix);
+  const shop = createServer((request, response) => putOrder(client, request.url, response));
+  await once(shop.listen(0, "127.0.0.1"), "listening");
+  t.after(() => shop.close());
+  t.mock.method(console, "error", () => {});
+  async function put(orderId) {
+    const address = `http://127.0.0.1:${shop.address().port}/${orderId}`;
+    const response = await fetch(address, { method: "PUT" });
+    return [response.status, await response.text(), response.headers.get("Retry-After")];
+  }
+
+  const failed = [500, "internal error", null];
+  assert.deepEqual(await put("early"), failed);
+  await server.set(`${prefix}stock:7`, 1);
+  assert.deepEqual(await put("a"), [200, "sold", null]);
+  assert.deepEqual(await put("a"), [200, "sold", null]);
+  assert.deepEqual(await put("b"), [409, "sold out", null]);
+
+  const lock = t.mock.method(client, "lock");
+  for (const code of ["busy", "unavailable", "lost", "closed", "invalid"]) {
+    const run = () => Promise.reject(new TenureError(code, "the call has failed"));
+    lock.mock.mockImplementation(() => ({ run }));
+    assert.deepEqual(await put("c"), code === "invalid" ? failed : [503, "pending", "1"], code);
+  }
 });
 
 const TROUBLES = {

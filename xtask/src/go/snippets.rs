@@ -70,6 +70,7 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"log"
 	"net"
 	"net/http"
 	"os"
@@ -86,6 +87,9 @@ import (
 	"github.com/redis/go-redis/v9"
 	"gorm.io/gorm"
 )
+
+// The last release's snippets do not log.
+var _ = log.Print
 
 "#;
 
