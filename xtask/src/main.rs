@@ -117,7 +117,7 @@ usage: cargo xtask TASK
   dist --merge DIR               combine the packages of several hosts, each a directory in DIR
   release check PACKAGE | upload PACKAGE | draft
                                  the steps of the release workflow, which alone has their tokens
-  bench [--install] NAME [ARGS]  run a benchmark: instructions, list, peers, startup or store
+  bench [--install] NAME [ARGS]  run a benchmark: features, instructions, list, peers, startup or store
   interop [--install] [--quick] [PEER...]
                                  run other lock libraries beside tenure, on the same keys
   interop [--install] faults     compare other lock libraries and tenure under the same faults

@@ -1,6 +1,7 @@
 //! Benchmarks of tenure. Each side runs in its own process, and ratios are taken within one run.
 //!
 //! ```text
+//! cargo xtask bench features [--features NAME,…] [--interfaces NAME,…] [--sizes N,…] [--millis N] [--no-rivals]
 //! cargo xtask bench instructions [--quick] [--rows NAME,NAME,…] [--release PATH | --before PATH]
 //! cargo xtask bench list [--keys N] [--locks N]
 //! cargo xtask bench peers [--quick] [--rows NAME,NAME,…] [--rounds N] [PEER…]
@@ -9,6 +10,9 @@
 //! cargo xtask bench startup [--rounds N] [--tenure PATH]
 //! cargo xtask bench store [--hand-overs N]
 //! ```
+//!
+//! `features` prints the cost of each feature through each interface, and writes no file. It makes
+//! optimized builds, unless `TENURE_COMMAND`, `TENURE_PYTHON` and `TENURE_NODE_PACKAGE` name others.
 //!
 //! `instructions` counts those of client and server under callgrind, for tenure and the plain lock.
 //! Without `--quick` it writes `docs/figures/instructions.json`, and the table that is made from it.
@@ -79,6 +83,7 @@ fn run(words: &[String]) -> Result<BenchResult, Trouble> {
     }
     let mut options = options::BenchOptions::read(words)?;
     match name.as_str() {
+        "features" => peers::features::run(&mut options),
         "instructions" => peers::instructions::run(&mut options),
         "list" => list::run(&mut options),
         "startup" => startup::run(&mut options),
@@ -90,4 +95,4 @@ fn run(words: &[String]) -> Result<BenchResult, Trouble> {
     }
 }
 
-const NAMES: &str = "instructions, list, peers, startup and store";
+const NAMES: &str = "features, instructions, list, peers, startup and store";

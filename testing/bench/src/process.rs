@@ -2,6 +2,7 @@
 
 use std::{env, fs, process::Command, time::Duration};
 
+use rustix::param::clock_ticks_per_second;
 use tenure_testkit::Process;
 
 use crate::Trouble;
@@ -25,6 +26,29 @@ pub(crate) fn scheduled_time(pid: u32) -> Result<Duration, Trouble> {
     }
     Ok(Duration::from_nanos(nanos))
 }
+
+/// The CPU time of a process, with that of its threads that have ended, in steps of 10 ms.
+pub(crate) fn cpu_time(pid: u32) -> Result<Duration, Trouble> {
+    ticks(pid, UTIME)
+}
+
+/// The same for all processes that this one has started and waited for.
+pub(crate) fn cpu_time_of_children() -> Result<Duration, Trouble> {
+    ticks(std::process::id(), CUTIME)
+}
+
+/// The sum of a time in user mode and the time in the kernel that follows it.
+fn ticks(pid: u32, field: usize) -> Result<Duration, Trouble> {
+    let stat = fs::read_to_string(format!("/proc/{pid}/stat"))?;
+    let (_, fields) = stat.rsplit_once(") ").ok_or("no stat")?;
+    let times = fields.split(' ').skip(field).take(2).map(str::parse::<u64>);
+    let ticks: u64 = times.sum::<Result<_, _>>()?;
+    Ok(Duration::from_millis(ticks * 1_000 / clock_ticks_per_second()))
+}
+
+// Fields of proc_pid_stat(5), counted from the one after the program's name.
+const UTIME: usize = 11;
+const CUTIME: usize = 13;
 
 /// The resident memory of a process, in MiB.
 pub(crate) fn resident_mib(pid: u32) -> Result<f64, Trouble> {

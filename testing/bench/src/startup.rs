@@ -48,7 +48,7 @@ fn time(command: &mut Command) -> Result<f64, Trouble> {
 }
 
 /// Builds the program as it is released.
-fn build() -> Result<PathBuf, Trouble> {
+pub(crate) fn build() -> Result<PathBuf, Trouble> {
     let cargo = env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let mut command = Command::new(cargo);
     command.args(["build", "--release", "--quiet", "--package", "tenure-cli"]);

@@ -1,13 +1,16 @@
 // The lock libraries of Node.js, behind one interface.
 //
 // `acquire` returns a guard, and `tryAcquire` a guard or null. A guard's `extend` and `release`
-// return false if the lock is lost.
+// return false if the lock is lost. A library with more than a lock has `operations` for the order
+// `feature`.
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { Redlock as Maintained } from "@sesamecare-oss/redlock";
-import { Mutex } from "redis-semaphore";
+import { Mutex, Semaphore } from "redis-semaphore";
 import Original from "redlock";
+
+import { PERMITS } from "./feature.js";
 
 /** By name. Each takes ioredis clients, and the TTL. */
 export const LIBRARIES = {
@@ -52,7 +55,13 @@ function redlock(Redlock, clients, ttl) {
     return poll(tryAcquire, key, 100);
   }
 
-  return { acquire, tryAcquire };
+  async function multiLock({ keys }) {
+    const lock = await patient.acquire(keys, ttl);
+    await once.release(lock);
+    return lock.resources.length;
+  }
+
+  return { acquire, tryAcquire, operations: { "multi-lock": multiLock } };
 }
 
 async function unlessRefused(call) {
@@ -78,7 +87,14 @@ function renewedMutex(redis, ttl) {
     };
   }
 
-  return { acquire: (key) => poll(tryAcquire, key, 0), tryAcquire };
+  async function permit({ key }) {
+    const semaphore = new Semaphore(redis, key, PERMITS);
+    await semaphore.acquire();
+    await semaphore.release();
+    return 1;
+  }
+
+  return { acquire: (key) => poll(tryAcquire, key, 0), tryAcquire, operations: { permit } };
 }
 
 // The lock that many projects write themselves.

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import { Redis } from "ioredis";
 
+import { repeatOperation } from "./feature.js";
 import { LIBRARIES } from "./libraries.js";
 import { obey } from "./orders.js";
 import { sell } from "./sale.js";
@@ -41,6 +42,7 @@ const orders = {
   extend: async ([key]) => ((await guards.get(key).extend()) ? "extended" : "refused"),
   release: async ([key]) => ((await guards.get(key).release()) ? "released" : "refused"),
   loop: (words) => takeTurns(words, (key) => () => library.acquire(key), clients[0]),
+  feature: (words) => repeatOperation(words, library.operations),
 
   async sale(words) {
     // WAIT blocks its connection, so the data has its own.

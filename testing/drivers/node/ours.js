@@ -2,6 +2,8 @@
 import { once } from "node:events";
 import { writeSync } from "node:fs";
 
+import { repeatOperation } from "./feature.js";
+import { operationsOf } from "./operations.js";
 import { obey } from "./orders.js";
 import { tenure } from "./packages.js";
 import { sell } from "./sale.js";
@@ -93,6 +95,7 @@ const orders = {
   detach: ([key]) => guards.get(key).shift().detach(),
   resume: async ([key, token]) => keep(key, await lockOf(key).resume(token)),
   sale: (words) => sell(words, acquireWithin, deduct, newBatcher),
+  feature: (words) => repeatOperation(words, operationsOf(client)),
 
   start([key]) {
     waits.set(key, lockOf(key).acquire());

@@ -14,6 +14,7 @@ from typing import Generic, NoReturn, TypeVar
 
 import tenure
 import tenure.asyncio
+from features import Feature
 from sale import Item, NotSold, Sale
 from turns import Loop
 
@@ -91,7 +92,8 @@ class BlockingProgram(Program[tenure.Lock, tenure.Guard]):
     """Obeys in the main thread, where Ctrl-C cancels a call."""
 
     def __init__(self, address: str, ttl: float) -> None:
-        super().__init__(tenure.Client(address).lock, ttl)
+        self._client = tenure.Client(address)
+        super().__init__(self._client.lock, ttl)
         self._waits: dict[str, Future[tenure.Guard]] = {}
         self._answered = threading.Event()
         self._is_cancellable = False
@@ -153,6 +155,8 @@ class BlockingProgram(Program[tenure.Lock, tenure.Guard]):
             case ["loop", *rest]:
                 loop = Loop(*rest)
                 return loop.in_threads([lock.acquire for lock in self._locks_of(loop)])
+            case ["feature", *rest]:
+                return Feature(*rest).in_threads(self._client)
         return self._obey_at_once(words)
 
 
@@ -160,7 +164,8 @@ class AsyncioProgram(Program[tenure.asyncio.Lock, tenure.asyncio.Guard]):
     """Obeys each order in a task of its own."""
 
     def __init__(self, address: str, ttl: float) -> None:
-        super().__init__(tenure.asyncio.Client(address).lock, ttl)
+        self._client = tenure.asyncio.Client(address)
+        super().__init__(self._client.lock, ttl)
         self._waits: dict[str, asyncio.Task[tenure.asyncio.Guard]] = {}
         self._order: asyncio.Task[str] | None = None
 
@@ -211,6 +216,8 @@ class AsyncioProgram(Program[tenure.asyncio.Lock, tenure.asyncio.Guard]):
             case ["loop", *rest]:
                 loop = Loop(*rest)
                 return await loop.in_tasks([lock.acquire for lock in self._locks_of(loop)])
+            case ["feature", *rest]:
+                return await Feature(*rest).in_tasks(self._client)
             case ["sale", *rest]:
                 sale = Sale(*rest)
                 if sale.is_batched:

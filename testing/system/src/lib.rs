@@ -7,6 +7,7 @@ mod cases;
 mod comparison;
 mod contest;
 mod exclusion;
+mod features;
 mod foreign_format;
 mod go;
 pub mod history;

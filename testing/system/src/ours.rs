@@ -21,6 +21,7 @@ use tokio::task::JoinHandle;
 
 use crate::Trouble;
 use crate::buyers::serve_buyers;
+use crate::features::repeat_operation;
 use crate::program::{Program, ports};
 use crate::sale::sell;
 use crate::turns::{Usage, take_turns};
@@ -142,6 +143,7 @@ impl OurState {
             }
             ["sale", keys, rest @ ..] => return sell(|key| self.lock(key), keys, rest).await,
             ["buyers", key, rest @ ..] => return serve_buyers(self.lock(key), key, rest).await,
+            ["feature", rest @ ..] => return repeat_operation(&self.client, rest).await,
             ["block"] => block(),
             [order, key] => return self.obey_at(order, key).await,
             _ => return Err(format!("unknown order {}", words.join(" ")).into()),

@@ -9,6 +9,7 @@ mod counts;
 mod disk;
 mod documents;
 mod extent;
+pub(crate) mod features;
 pub(crate) mod instructions;
 mod language;
 mod load;

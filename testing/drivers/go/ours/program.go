@@ -60,6 +60,8 @@ func (p *program) obey(ctx context.Context, words []string) (string, error) {
 		return turns.Sale(p.seller(), words[1:])
 	case "buyers":
 		return turns.Buyers(p.seller(), words[1:])
+	case "feature":
+		return p.repeatOperation(ctx, words[1:])
 	case "block":
 		fmt.Println("blocked")
 		for {

@@ -19,7 +19,7 @@ func Buyers(seller Seller, words []string) (string, error) {
 	var running sync.WaitGroup
 	start := time.Now()
 	for buyer, arrival := range arrivals {
-		planned := start.Add(time.Duration(number(arrival)) * time.Microsecond)
+		planned := start.Add(time.Duration(Number(arrival)) * time.Microsecond)
 		sleep(max(time.Until(planned), 0))
 		running.Go(func() { answers[buyer] = timeCall(newCall(), planned) })
 	}

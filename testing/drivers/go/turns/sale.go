@@ -42,7 +42,7 @@ var (
 
 // Sale sends callers with a deadline to the locks of some items. The words follow the order's name.
 func Sale(seller Seller, words []string) (string, error) {
-	keys, callers, warmUp := strings.Split(words[0], ","), number(words[1]), Millis(words[4])
+	keys, callers, warmUp := strings.Split(words[0], ","), Number(words[1]), Millis(words[4])
 	start := time.Now()
 	t := terms{
 		wait:  Millis(words[2]),
@@ -90,7 +90,7 @@ var batchSizes = map[string]int{"batch": 100, "large-batch": 1000}
 
 // Returns a function that makes the call of each caller.
 func (t terms) calls(seller Seller, key, work, amount string) (func() saleCall, error) {
-	shop := Shop{Stock: key + ":stock", Orders: key + ":orders", Replicas: number(amount)}
+	shop := Shop{Stock: key + ":stock", Orders: key + ":orders", Replicas: Number(amount)}
 	switch {
 	case work == "hold":
 		hold := func(SaleLock) error {

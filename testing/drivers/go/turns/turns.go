@@ -32,7 +32,7 @@ type Lock interface {
 // Loop lets workers acquire and release, beside those of other programs, until the time is over.
 // The server has the counter, and the words follow the order's name.
 func Loop(newLock func(key string) Lock, server string, words []string) (string, error) {
-	counter, workers, hold := words[1], number(words[2]), Millis(words[3])
+	counter, workers, hold := words[1], Number(words[2]), Millis(words[3])
 	start := time.Now()
 	end := start.Add(Millis(words[4]))
 	use := func() error {
@@ -108,9 +108,10 @@ func work(l Lock, use func() error, start, end time.Time) (string, error) {
 }
 
 // Millis reads a time in an argument or an order. It panics if that is no number.
-func Millis(word string) time.Duration { return time.Duration(number(word)) * time.Millisecond }
+func Millis(word string) time.Duration { return time.Duration(Number(word)) * time.Millisecond }
 
-func number(word string) int {
+// Number reads a count in an order. It panics if that is no number.
+func Number(word string) int {
 	number, err := strconv.Atoi(word)
 	if err != nil {
 		panic(err)
