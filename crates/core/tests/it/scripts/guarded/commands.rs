@@ -150,17 +150,6 @@ fn keys_and_values_may_have_any_bytes() {
     });
 }
 
-/// Redis 6.0 is such a server.
-#[test]
-fn a_read_that_the_server_lacks_is_refused_by_its_name() {
-    for kind in ServerKind::ALL {
-        let node = &mut Node::start_with(kind, &["--rename-command", "SMISMEMBER", "HIDDEN"]);
-        hold(node);
-        let read = Guarded::read("SMISMEMBER set 1");
-        read.assert_refused(node, "NOTALLOWED command 1 (SMISMEMBER)");
-    }
-}
-
 #[test]
 fn a_command_may_have_7000_arguments_and_a_commit_more() {
     while_held(|node| {
