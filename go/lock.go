@@ -111,7 +111,7 @@ func (l *Lock) Candidate() *Lock {
 }
 
 // Logger returns the logger of the lock's client, for adapters whose callers drop errors.
-func (l *Lock) Logger() *slog.Logger { return l.client.logger }
+func (l *Lock) Logger() *slog.Logger { return l.client.givenLogger }
 
 func (l *Lock) keys() wire.Keys {
 	return wire.Keys{Lock: l.key, Fence: l.fence, Queue: l.queue, IsShare: l.isShare()}

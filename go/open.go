@@ -14,6 +14,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"example.com/tenure/internal/connect"
+	"example.com/tenure/internal/panics"
 	"example.com/tenure/internal/quorum"
 	"example.com/tenure/internal/transport"
 )
@@ -80,6 +81,7 @@ func configure(options redis.UniversalOptions, more []ClientOption) (*Client, er
 	for _, option := range more {
 		option(c)
 	}
+	c.logger = panics.Guard(c.givenLogger)
 	if err := c.checkSettings(options); err != nil {
 		return nil, fmt.Errorf("tenure: %w: %w", ErrInvalid, err)
 	}

@@ -16,8 +16,9 @@ type ClientOption func(*Client)
 
 // WithLogger sets where the client logs losses and failed renewals. The default is [slog.Default].
 // [Client.Close] waits for the logger's handler, so a handler that closes the client must do that in another goroutine.
+// If the handler panics, the client reports that on standard error, and goes on.
 func WithLogger(logger *slog.Logger) ClientOption {
-	return func(c *Client) { c.logger = cmp.Or(logger, c.logger) }
+	return func(c *Client) { c.givenLogger = cmp.Or(logger, c.givenLogger) }
 }
 
 // WithMetrics counts the client's locks in metrics, which several clients may share. Nil counts nothing.
@@ -70,7 +71,7 @@ func WithoutBatches() ClientOption {
 //
 // Hooks see the secret tokens among a command's arguments. They must pass on their context, or one derived
 // from it, and must not repeat a command. A pipeline has the context values of its first request. With hooks,
-// the calls of [Data] share no pipelines, so that each has its caller's context.
+// the calls of [Data] share no pipelines, so that each has its caller's context. A hook that panics fails its request.
 func WithHooks(add func(*redis.Client)) ClientOption {
 	return func(c *Client) {
 		if add != nil {
@@ -85,7 +86,9 @@ type settings struct {
 	options redis.Options
 	// newNodeClient is the custom NewClient of the cluster client given to [OpenLike], which gives each node its own
 	// options. It is otherwise nil.
-	newNodeClient   func(*redis.Options) *redis.Client
+	newNodeClient func(*redis.Options) *redis.Client
+	// givenLogger is the user's. The client writes to it through logger, which survives a panic of its handler.
+	givenLogger     *slog.Logger
 	logger          *slog.Logger
 	metrics         *Metrics
 	hooks           []func(*redis.Client)
@@ -105,7 +108,7 @@ type settings struct {
 func newSettings(given redis.UniversalOptions) settings {
 	s := settings{
 		options:        connect.Convert[redis.Options](&given),
-		logger:         slog.Default(),
+		givenLogger:    slog.Default(),
 		isCluster:      given.IsClusterMode && given.MasterName == "",
 		maxConnections: math.MaxInt,
 	}

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"example.com/tenure"
+	"example.com/tenure/internal/panics"
 	"example.com/tenure/internal/stray"
 	"github.com/go-co-op/gocron/v2"
 )
@@ -65,7 +66,7 @@ func try(ctx context.Context, lock *tenure.Lock) (*tenure.Guard, error) {
 }
 
 func logSkip(ctx context.Context, lock *tenure.Lock, err error) {
-	lock.Logger().ErrorContext(ctx, "tenure: gocron skips a run", "error", err)
+	panics.Guard(lock.Logger()).ErrorContext(ctx, "tenure: gocron skips a run", "error", err)
 }
 
 type heldLock struct{ guard *tenure.Guard }

@@ -3,12 +3,15 @@ package connect
 import (
 	"context"
 	"log/slog"
+	"net"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"example.com/tenure/internal/panics"
 )
 
 // Settings say how to connect. They are the same for all servers of a client.
@@ -76,6 +79,11 @@ func (c *Connector) NewLink(address string) *Link {
 	options := l.endpoint.options
 	if options.Dialer == nil {
 		options.Dialer = dialerWith(options.TLSConfig)
+	}
+	dial := options.Dialer
+	options.Dialer = func(ctx context.Context, network, address string) (_ net.Conn, err error) {
+		defer panics.Catch("the Dialer", &err)
+		return dial(ctx, network, address)
 	}
 	if provide := providerOf(&options); provide != nil {
 		options.CredentialsProviderContext = func(ctx context.Context) (string, string, error) {

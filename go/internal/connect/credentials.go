@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"example.com/tenure/internal/panics"
 )
 
 type credentials struct{ username, password string }
@@ -44,8 +46,10 @@ func (l *Link) credentialsFrom(ctx context.Context, provide provider) (string, s
 	}
 	provided := make(chan outcome, 1)
 	go func() {
-		username, password, err := provide(ctx)
-		provided <- outcome{credentials{username, password}, err}
+		var fresh outcome
+		defer func() { provided <- fresh }()
+		defer panics.Catch("the credentials provider", &fresh.err)
+		fresh.username, fresh.password, fresh.err = provide(ctx)
 	}()
 	timeout := time.NewTimer(providerTimeout)
 	defer timeout.Stop()

@@ -6,6 +6,8 @@ import (
 	"net"
 
 	"github.com/redis/go-redis/v9"
+
+	"example.com/tenure/internal/panics"
 )
 
 // sharedHooks runs the user's hooks for all links to one address. Adding them to each link would leak,
@@ -37,22 +39,28 @@ func newSharedHooks(options redis.Options, adders []func(*redis.Client)) *shared
 // nextKey is the context key under which a link passes its next hook to tail, which calls it after the user's hooks.
 type nextKey struct{}
 
-var errContextDropped = errors.New("a hook of WithHooks has dropped its context; pass it on, or one derived from it")
+// hookSource names the user's hooks in errors.
+const hookSource = "a hook of WithHooks"
+
+var errContextDropped = errors.New(hookSource + " has dropped its context; pass it on, or one derived from it")
 
 func (s *sharedHooks) DialHook(next redis.DialHook) redis.DialHook {
-	return func(ctx context.Context, network, address string) (net.Conn, error) {
+	return func(ctx context.Context, network, address string) (_ net.Conn, err error) {
+		defer panics.Catch(hookSource, &err)
 		return s.dial(context.WithValue(ctx, nextKey{}, next), network, address)
 	}
 }
 
 func (s *sharedHooks) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
-	return func(ctx context.Context, command redis.Cmder) error {
+	return func(ctx context.Context, command redis.Cmder) (err error) {
+		defer panics.Catch(hookSource, &err)
 		return s.process(context.WithValue(ctx, nextKey{}, next), command)
 	}
 }
 
 func (s *sharedHooks) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
-	return func(ctx context.Context, commands []redis.Cmder) error {
+	return func(ctx context.Context, commands []redis.Cmder) (err error) {
+		defer panics.Catch(hookSource, &err)
 		return s.pipeline(context.WithValue(ctx, nextKey{}, next), commands)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"example.com/tenure/internal/panics"
 	"example.com/tenure/internal/wire"
 )
 
@@ -83,7 +84,8 @@ func withoutArguments(errorText string) string {
 
 // finishLogin is the link's OnConnect, which go-redis calls after it has sent the password and selected the database.
 // It runs the user's OnConnect, sets the client's name, and refuses a reconnection.
-func (l *Link) finishLogin(ctx context.Context, conn *redis.Conn) error {
+func (l *Link) finishLogin(ctx context.Context, conn *redis.Conn) (err error) {
+	defer panics.Catch("OnConnect", &err)
 	if l.stage.Load() >= inOnConnect {
 		return ErrReconnected
 	}
