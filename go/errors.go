@@ -1,6 +1,7 @@
 package tenure
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -107,14 +108,38 @@ func (l *Lock) busy(value string) error {
 
 // busyByAnother returns the error for a lock that another client holds, or any number of shares.
 func (l *Lock) busyByAnother(value string) error {
-	return l.failure("acquiring", ErrBusy, errors.New(wire.HolderOf(value)))
+	return l.failure("acquiring", ErrBusy, heldBy(value, ""))
 }
 
 // busyByThisClient returns the error for a lock that this client itself holds. Its first advice is to wait, since the
 // holder is usually another goroutine.
 func (l *Lock) busyByThisClient(value string) error {
 	const advice = "; wait longer, or if the caller is the holder, pass its guard on, since a lock is not re-entrant"
-	return l.failure("acquiring", errHeldByThisClient, errors.New(wire.HolderOf(value)+advice))
+	return l.failure("acquiring", errHeldByThisClient, heldBy(value, advice))
+}
+
+// heldError is the cause of an [ErrBusy]. It keeps no lock token, which is a secret.
+type heldError struct{ holder, text string }
+
+func (h heldError) Error() string { return h.text }
+
+// heldBy returns the cause for a key with this value. The advice follows the holder in its text.
+func heldBy(value, advice string) error {
+	described := wire.HolderOf(value)
+	holder := described
+	if value != wire.SharedValue {
+		holder = cmp.Or(wire.LabelOf(value), described)
+	}
+	return heldError{holder: holder, text: described + advice}
+}
+
+// holderIn returns the label or the kind of the holder that an error names, and "" for any other error.
+func holderIn(err error) string {
+	var held heldError
+	if !errors.As(err, &held) {
+		return ""
+	}
+	return held.holder
 }
 
 func (l *Lock) unknown(cause error) error { return l.failure("acquiring", ErrUnavailable, cause) }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"time"
 
 	"example.com/tenure/internal/clock"
@@ -19,7 +20,10 @@ import (
 type jobCall struct {
 	lock  *Lock
 	rules job.Rules
-	began clock.Instant
+	log   *jobLog
+	// onFailure is told of each request that fails or finds the lock held, while the call goes on. It must not block.
+	onFailure func(error)
+	began     clock.Instant
 	// called is when the call began by the server's clock, and zero until the server has answered. The call stays in
 	// that period, so that a caller that waits does not take the next one.
 	called time.Time
@@ -27,6 +31,10 @@ type jobCall struct {
 	read wire.Reading
 	// mayBeEvicted says that this answer has no record, and that the server has evicted keys.
 	mayBeEvicted bool
+	// due is the run that is due by that answer, or nil.
+	due *job.Due
+	// holder names who held the lock at the last attempt. It is empty if the call had the lock itself, and lost it.
+	holder string
 	// withdrawal is the record with which this call has last tried to take back a start, or nil.
 	withdrawal *wire.Record
 	// started is set once the call has the outcome JobRan.
@@ -49,6 +57,9 @@ func (c *jobCall) settle(ctx context.Context, wait time.Duration) (JobOutcome, e
 		outcome, err := c.attempt(ctx, left)
 		if outcome != JobRunning && !isOutage(err) {
 			return outcome, err
+		}
+		if err != nil {
+			c.onFailure(err)
 		}
 		if left == 0 && !c.isInterrupted(ctx) {
 			return outcome, err
@@ -81,15 +92,15 @@ func (c *jobCall) interruption(ctx context.Context, last error) error {
 
 // attempt returns JobRan if it holds the lock, and has recorded the start of a run.
 func (c *jobCall) attempt(ctx context.Context, wait time.Duration) (JobOutcome, error) {
-	due, err := c.readDueRun(ctx)
-	if err != nil {
+	if err := c.readDueRun(ctx); err != nil {
 		return 0, err
 	}
 	// A run without a result may be dead or still running, and only the lock shows which.
-	if due == nil && c.read.Record.State != wire.RunStarted {
+	if c.due == nil && c.read.Record.State != wire.RunStarted {
 		return c.settled(), nil
 	}
 	guard, err := limitWait(wait, c.take)(ctx)
+	c.holder = holderIn(err)
 	if errors.Is(err, ErrBusy) {
 		return JobRunning, nil
 	}
@@ -107,7 +118,9 @@ func (c *jobCall) attempt(ctx context.Context, wait time.Duration) (JobOutcome, 
 
 // take acquires the lock without counting a call in the metrics, since the job counts as one.
 func (c *jobCall) take(ctx context.Context, waits bool) (*Guard, error) {
-	return c.lock.take(ctx, intentOf(ctx, waits))
+	call := intentOf(ctx, waits)
+	call.onFailure = c.onFailure
+	return c.lock.take(ctx, call)
 }
 
 // readNamed reads one of the job's records, with the server's time.
@@ -132,32 +145,43 @@ func (c *jobCall) readRecord(ctx context.Context) error {
 	}
 	c.read = *result.Reading
 	c.mayBeEvicted = result.HasEvicted && c.read.Record == nil
+	if last := c.read.Record; last != nil && c.withdrawal != nil && last.FencingToken == c.withdrawal.FencingToken {
+		// The withdrawal may not have arrived, but this call knows that the job did not begin.
+		c.read.Record = c.withdrawal
+	}
 	if c.called.IsZero() {
 		c.called = c.read.Now.Add(-waited)
 	}
 	return nil
 }
 
-// readDueRun reads the job's record, and returns the run that is due. That is nil if the record settles the call's
-// period.
-func (c *jobCall) readDueRun(ctx context.Context) (*job.Due, error) {
+// readDueRun reads the job's record, and sets the run that is due. That is nil if the record settles the call's period.
+func (c *jobCall) readDueRun(ctx context.Context) (err error) {
 	if err := c.readRecord(ctx); err != nil {
-		return nil, err
+		return err
 	}
-	if last := c.read.Record; last != nil && c.withdrawal != nil && last.FencingToken == c.withdrawal.FencingToken {
-		// The withdrawal may not have arrived, but this call knows that the job did not begin.
-		c.read.Record = c.withdrawal
-	}
-	due, err := c.rules.DueRun(c.read.Record, c.called, c.read.Now)
+	c.due, err = c.rules.DueRun(c.read.Record, c.called, c.read.Now)
 	if err != nil {
-		return nil, c.lock.failure(beginningJob, ErrInvalid, err)
+		return c.lock.failure(beginningJob, ErrInvalid, err)
 	}
-	if due != nil && c.rules.CanClash() {
+	if c.due != nil && c.rules.CanClash() {
 		if err := c.refuseOtherInterval(ctx); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	return due, c.ruleOutEviction(due)
+	return c.ruleOutEviction(c.due)
+}
+
+// isAbandoned reports whether a run without a result has lost its lock. It takes no lock, so it delays no other call.
+// If a request fails, it reports false.
+func (c *jobCall) isAbandoned(ctx context.Context, run *wire.Record) bool {
+	state, err := c.lock.Inspect(ctx)
+	// The run may have ended just before the inspection.
+	if err != nil || state.IsHeld || c.readRecord(ctx) != nil {
+		return false
+	}
+	last := c.read.Record
+	return last != nil && last.FencingToken == run.FencingToken && last.State == wire.RunStarted
 }
 
 // refuseOtherInterval fails if a run in another interval has served the call's tick.
@@ -185,12 +209,16 @@ func (c *jobCall) settled() JobOutcome {
 // begin decides under the lock whether the job is due, and records its start.
 func (c *jobCall) begin(ctx context.Context, guard *Guard) (JobOutcome, error) {
 	// Another client may have run the job since the first read.
-	due, err := c.readDueRun(ctx)
-	if err != nil {
+	if err := c.readDueRun(ctx); err != nil {
 		return 0, err
 	}
+	due := c.due
 	if due == nil {
 		return c.settled(), nil
+	}
+	// A start would use up an attempt if its withdrawal were lost.
+	if err := c.checkBeforeWork(ctx, guard); err != nil {
+		return 0, err
 	}
 	started := &startedRun{
 		guard:   guard,
@@ -199,9 +227,9 @@ func (c *jobCall) begin(ctx context.Context, guard *Guard) (JobOutcome, error) {
 		readAt:  c.read.Now,
 		began:   clock.Now(),
 	}
-	err = started.insistOn(ctx, started.start)
-	if err == nil && (c.isInterrupted(ctx) || guard.Err() != nil) {
-		err = c.lock.failure(beginningJob, ErrUnavailable, errors.New("the call or its lease ended before the work could begin"))
+	err := started.insistOn(ctx, started.start, maxStartOutage, c.onFailure)
+	if err == nil {
+		err = c.checkBeforeWork(ctx, guard)
 	}
 	if err == nil {
 		c.started = started
@@ -213,9 +241,18 @@ func (c *jobCall) begin(ctx context.Context, guard *Guard) (JobOutcome, error) {
 	c.withdrawal = &withdrawal
 	_ = started.write(withdrawal)
 	if errors.Is(err, ErrLost) {
+		c.onFailure(err)
 		return JobRunning, nil
 	}
 	return 0, err
+}
+
+// checkBeforeWork fails if the call or its lease has ended.
+func (c *jobCall) checkBeforeWork(ctx context.Context, guard *Guard) error {
+	if c.isInterrupted(ctx) || guard.Err() != nil {
+		return c.lock.failure(beginningJob, ErrUnavailable, errors.New("the call or its lease ended before the work could begin"))
+	}
+	return nil
 }
 
 // warnOfNewSchedule reports a run that replaces a schedule which its call has not named, if there is one.
@@ -223,20 +260,19 @@ func (c *jobCall) warnOfNewSchedule(ctx context.Context, replaced *wire.Schedule
 	if replaced == nil {
 		return
 	}
-	c.lock.client.logger.WarnContext(ctx, "tenure: the job's schedule has changed; give all its hosts the same one",
-		"key", c.lock.key, "was", replaced.Expression, "zone", replaced.Zone)
+	c.log.write(ctx, slog.LevelWarn, "tenure: the job's schedule has changed; give all its hosts the same one",
+		"was", replaced.Expression, "zone", replaced.Zone)
 }
 
 // warnOfWrongTime reports a skipped call whose time suggests that runs are being lost.
 func (c *jobCall) warnOfWrongTime(ctx context.Context) {
-	logger := c.lock.client.logger
 	if scheduled, isFar := c.rules.OffSchedule(c.called); isFar {
-		logger.WarnContext(ctx, "tenure: a skipped call is far from every scheduled time; check the time zone",
-			"key", c.lock.key, "scheduled", scheduled)
+		c.log.write(ctx, slog.LevelWarn, "tenure: a skipped call is far from every scheduled time; check the time zone",
+			"scheduled", scheduled)
 	}
 	if left := c.dueAgainIn(); left > 0 {
-		logger.WarnContext(ctx, "tenure: the job last ran in the future, so the server's clock was set back",
-			"key", c.lock.key, "due_again_in", left)
+		c.log.write(ctx, slog.LevelWarn, "tenure: the job last ran in the future, so the server's clock was set back",
+			"due_again_in", left)
 	}
 }
 

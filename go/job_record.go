@@ -66,23 +66,28 @@ func (r *startedRun) finish(hasSucceeded bool) error {
 		defer r.guard.setWorking(false)
 	}
 	loss := r.guard.Err()
-	err := r.insistOn(r.guard.values, job.Result(r.start, hasSucceeded, r.elapsed()))
+	// A release without the result would let the job run again, so keep trying for as long as the lease can outlast an
+	// outage. The limit is for a server that renews the lease, and refuses only the record.
+	limit := max(maxStartOutage, lock.options.TTL)
+	err := r.insistOn(r.guard.values, job.Result(r.start, hasSucceeded, r.elapsed()), limit, ignoreFailure)
 	if err != nil && loss != nil {
 		return loss
 	}
 	return err
 }
 
-// insistOn writes a record, and repeats that through an outage until the lease, ctx or the client ends. A job whose
-// start is not recorded runs nowhere, and one whose success is not recorded may run again.
-func (r *startedRun) insistOn(ctx context.Context, record wire.Record) error {
+// insistOn writes a record, and repeats that through an outage for up to limit, or until the lease, ctx or the client
+// ends. A job whose start is not recorded runs nowhere, and one whose success is not recorded may run again. onFailure
+// gets each error after which the write is repeated.
+func (r *startedRun) insistOn(ctx context.Context, record wire.Record, limit time.Duration, onFailure func(error)) error {
 	closing := r.guard.lock.client.closing
-	end := clock.Now().Add(maxRecordOutage)
+	end := clock.Now().Add(limit)
 	for {
 		err := r.write(record)
-		if !errors.Is(err, ErrUnavailable) || wire.IsPermanent(err) || r.guard.Err() != nil || clock.Until(end) <= 0 {
+		if !isOutage(err) || r.guard.Err() != nil || clock.Until(end) <= 0 {
 			return err
 		}
+		onFailure(err)
 		select {
 		case <-time.After(jittered(shortPoll)):
 		case <-ctx.Done():
@@ -113,5 +118,9 @@ func (r *startedRun) write(record wire.Record) error {
 	}
 }
 
-// maxRecordOutage is how long a record is repeated: long enough for a restart or a failover.
-const maxRecordOutage = 10 * time.Second
+// ignoreFailure stands in for an observer of failed requests.
+func ignoreFailure(error) {}
+
+// maxStartOutage is how long the record of a start is repeated: long enough for a restart of the server. After that,
+// another instance may fare better.
+const maxStartOutage = 10 * time.Second

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"runtime/debug"
 	"time"
 
@@ -23,18 +24,24 @@ import (
 // When the server first answers, the call catches up on the latest scheduled time if the job has run before, and that
 // time was missed less than catchUp ago. Ten minutes cover a restart of all instances, and zero turns this off.
 //
-// ctx ends only the waiting: a running job finishes and is recorded, and the result is then nil. The work's context has
-// the values of ctx, and ends with the lease. Call [Client.Close] afterwards, since it ends the lease of a running job.
+// ctx ends only the waiting: a running job finishes and is recorded, and the result is then nil. During an outage, the
+// record can take as long as in [Lock.Once]. The work's context has the values of ctx, and ends with the lease. Call
+// [Client.Close] afterwards, since it ends the lease of a running job.
 //
 // An error or a panic of the work is recorded as a failure. The client's logger gets those, and every 10 s an error of
-// the lock, such as an outage or a wrong password. None of them ends the call. It returns [ErrInvalid] at once for bad
-// arguments and on a quorum, and [ErrClosed] if the client is closed before ctx has ended.
+// the lock, such as an outage, a server that refuses writes, or a wrong password. It gets a warning for a scheduled time
+// that passes without a run, and for a run that did not finish and has no retry left. None of them ends the call. A log
+// handler that blocks delays only its return.
+//
+// It returns [ErrInvalid] at once for bad arguments and on a quorum, and [ErrClosed] if the client is closed before ctx
+// has ended.
 func (l *Lock) RunScheduled(ctx context.Context, period Period, catchUp time.Duration, work func(context.Context, *JobRun) error) error {
 	rules, err := l.checkScheduledJob(period, catchUp, work != nil)
 	if err != nil {
 		return l.failure(beginningJob, ErrInvalid, err)
 	}
-	loop := &jobLoop{lock: l, began: clock.Now()}
+	loop := &jobLoop{lock: l, began: clock.Now(), log: loopLog{jobLog: jobLog{lock: l}, outageDue: never}}
+	defer loop.log.end(ctx)
 	loop.Loop = job.Loop{Rules: rules, CatchUp: catchUp, Holder: wire.EncodeLabel(l.options.Label)}
 	for {
 		started, err := loop.awaitRun(ctx)
@@ -69,48 +76,123 @@ type jobLoop struct {
 	job.Loop
 	lock  *Lock
 	began clock.Instant
+	log   loopLog
+	// trouble is why the scheduled times that pass from now on get no run here, for all that the loop knows.
+	trouble missReason
+	// withdrawal is that of the loop's last call, for the next one.
+	withdrawal *wire.Record
 }
 
-// awaitRun waits until the job has started here. Otherwise it returns an error.
+// awaitRun waits until the job has started here. Otherwise it returns an error that is no outage, or an interruption.
 func (l *jobLoop) awaitRun(ctx context.Context) (*startedRun, error) {
 	for {
-		call := &jobCall{lock: l.lock, rules: l.Rules, began: l.began}
+		call := &jobCall{lock: l.lock, rules: l.Rules, log: &l.log.jobLog, began: l.began, withdrawal: l.withdrawal}
+		call.onFailure = func(err error) { l.noteFailure(ctx, call, err) }
 		if err := l.read(ctx, call); err != nil {
 			return nil, err
 		}
-		now := call.read.Now
-		latest, next := l.Around(now)
+		latest, next := l.Around(call.read.Now)
+		if first, last, areThere := l.Skip(call.read, latest, call.called); areThere {
+			l.log.addMissed(l.trouble, first, last, "")
+			l.trouble = missedInPause
+		}
+		l.log.reportMissed(ctx, clock.Now())
 		if !l.ShouldTry(call.read, latest, call.called) {
-			l.Pass(now)
-			l.lock.client.pause(ctx, min(next.Sub(now), maxJobSleep))
+			l.sleep(ctx, call, latest, next)
 			continue
 		}
-		call.began = clock.Now()
-		call.called = latest
-		outcome, err := call.settle(ctx, next.Sub(now))
-		// After any other error, the scheduled time stays open for the next try.
-		if err == nil || errors.As(err, new(job.OtherSchedule)) || errors.Is(err, job.ErrOtherInterval) {
-			l.Pass(now)
-		}
-		if err != nil || outcome == JobRan {
+		err := l.try(ctx, call, latest, next)
+		l.log.reportMissed(ctx, clock.Now())
+		if call.started != nil || err != nil && !isOutage(err) {
 			return call.started, err
 		}
-		call.warnOfWrongTime(ctx)
 	}
 }
 
-// read reads the job's record, and retries through an outage for up to jobErrorInterval.
+// read reads the job's record, and retries through an outage.
 func (l *jobLoop) read(ctx context.Context, call *jobCall) error {
-	end := clock.Now().Add(jobErrorInterval)
 	var err error
 	for pause := minJobPause; !call.isInterrupted(ctx); pause = min(2*pause, maxJobPause) {
 		err = call.readRecord(ctx)
-		if !isOutage(err) || clock.Until(end) <= 0 {
+		if !isOutage(err) {
 			return err
 		}
-		l.lock.client.pause(ctx, min(jittered(pause), clock.Until(end)))
+		call.onFailure(err)
+		l.lock.client.pause(ctx, jittered(pause))
 	}
 	return call.interruption(ctx, err)
+}
+
+// noteFailure is told of each step of a call that gets no further, even in the middle of the wait for the lock.
+func (l *jobLoop) noteFailure(ctx context.Context, call *jobCall, err error) {
+	if call.isInterrupted(ctx) {
+		return
+	}
+	if !errors.Is(err, ErrBusy) {
+		l.trouble = missedAfterFailure
+	}
+	l.log.noteFailure(ctx, err)
+}
+
+// sleep waits for the next scheduled time, or until the server's time must be read again.
+func (l *jobLoop) sleep(ctx context.Context, call *jobCall, latest, next time.Time) {
+	end := clock.Now().Add(min(next.Sub(call.read.Now), maxJobSleep))
+	l.pass(call.read.Now)
+	l.log.endOutage()
+	if last := call.read.Record; l.IsLastAttempt(last, latest) && last.FencingToken != l.log.unfinished {
+		// The check must not delay the next time.
+		checking, cancel := context.WithTimeout(ctx, clock.Until(end))
+		defer cancel()
+		if call.isAbandoned(checking, last) {
+			l.log.reportUnfinished(ctx, last, l.Scheduled(last.Period))
+		}
+	}
+	l.lock.client.pause(ctx, clock.Until(end))
+}
+
+// try makes the call for the latest scheduled time, which waits until the next one.
+func (l *jobLoop) try(ctx context.Context, call *jobCall, latest, next time.Time) error {
+	now := call.read.Now
+	call.began = clock.Now()
+	call.called = latest
+	outcome, err := call.settle(ctx, next.Sub(now))
+	l.withdrawal = call.withdrawal
+	if errors.As(err, new(job.OtherSchedule)) || errors.Is(err, job.ErrOtherInterval) {
+		l.pass(now)
+	}
+	if err != nil {
+		// After any other error, the scheduled time stays open for the next try.
+		return err
+	}
+	l.log.endOutage()
+	last := call.read.Record
+	if outcome == JobRan {
+		l.pass(now)
+		if last != nil && last.State == wire.RunStarted && last.Period < call.started.start.Period {
+			l.log.reportUnfinished(ctx, last, l.Scheduled(last.Period))
+		}
+		return nil
+	}
+	call.warnOfWrongTime(ctx)
+	if outcome == JobFailed && last.State == wire.RunStarted {
+		l.log.reportUnfinished(ctx, last, l.Scheduled(last.Period))
+	}
+	// If the call has lost the lock, or has found the run for a later time, nothing shows what became of its own time.
+	// That stays open, so that the next read reports it.
+	if outcome == JobRunning && call.holder == "" || l.IsOvertaken(call.read, latest, next) {
+		return nil
+	}
+	l.pass(now)
+	if outcome == JobRunning && call.due != nil && call.due.IsFirstAttempt() {
+		l.log.addMissed(missedAtHeldLock, latest, latest, call.holder)
+	}
+	return nil
+}
+
+// pass leaves the scheduled times up to now behind, and with them whatever has delayed the loop.
+func (l *jobLoop) pass(now time.Time) {
+	l.Pass(now)
+	l.trouble = missedInPause
 }
 
 // run does the work, which the end of ctx does not interrupt.
@@ -125,25 +207,20 @@ func (l *jobLoop) run(ctx context.Context, started *startedRun, work func(contex
 		}()
 		return work(ctx, run)
 	})
+	l.trouble = missedInOwnRun
 	if err != nil {
-		l.lock.client.logger.ErrorContext(ctx, "tenure: a run of the job has failed",
-			"key", l.lock.key, "attempt", started.start.Attempt, "error", err)
+		l.log.write(ctx, slog.LevelError, "tenure: a run of the job has failed", "attempt", started.start.Attempt, "error", err)
 	}
 }
 
-// report logs an error of the lock, and pauses unless the loop has already waited through an outage.
+// report logs an error of the lock that a retry would not mend, and pauses.
 func (l *jobLoop) report(ctx context.Context, err error) {
-	l.lock.meter.countCall(err)
-	l.lock.client.logger.ErrorContext(ctx, "tenure: the job cannot begin", "key", l.lock.key, "error", err)
-	if !isOutage(err) {
-		l.lock.client.pause(ctx, jobErrorInterval)
-	}
+	l.trouble = missedAfterFailure
+	l.log.endOutage()
+	l.log.reportError(ctx, err)
+	l.log.reportMissed(ctx, clock.Now())
+	l.lock.client.pause(ctx, jobLogInterval)
 }
 
-const (
-	// maxJobSleep is the longest sleep before the server's time is read again, so that a change of its clock is noticed.
-	maxJobSleep = time.Minute
-	// jobErrorInterval is the time between two errors that a loop reports. A restart of a server is over sooner, and so
-	// causes none.
-	jobErrorInterval = 10 * time.Second
-)
+// maxJobSleep is the longest sleep before the server's time is read again, so that a change of its clock is noticed.
+const maxJobSleep = time.Minute

@@ -14,7 +14,10 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-var hourly = Period{Cron: "0 * * * *", Zone: "UTC"}
+var (
+	hourly      = Period{Cron: "0 * * * *", Zone: "UTC"}
+	hourlyTwice = Period{Cron: "0 * * * *", Zone: "UTC", Retries: 1}
+)
 
 // runLog has the scheduled time of each run that has begun, with its attempt if that is not the first.
 type runLog struct {
@@ -225,6 +228,64 @@ func TestAnInstanceRetriesTheScheduledRunOfOneThatIsGone(t *testing.T) {
 	})
 }
 
+func TestAJobThatADeployMovesRetriesTheRunThatTheDeployHasKilled(t *testing.T) {
+	for _, moved := range []string{"0 2 * * *", "0 7 * * *"} {
+		forJobs(t, func(w *jobWorld) {
+			log := w.at("2024-05-10 04:00 +00")
+			w.beginDoomedRun(Period{Cron: "0 4 * * *", Zone: "UTC", Retries: 1})()
+			log.start(Period{Cron: moved, Zone: "UTC", Retries: 1}, w.forbidden)
+			log.after(time.Minute)
+			log.start(Period{Cron: moved, Zone: "UTC", Retries: 1, Was: []string{"0 4 * * *"}}, succeeding)
+			log.after(time.Minute, "10 04:00 #2")
+			w.hasRecorded("2 succeeded")
+		})
+	}
+}
+
+// withdrawStart lets a call be cancelled while its start is on its way.
+func (w *jobWorld) withdrawStart(u user, period Period) {
+	ctx, cancel := context.WithCancel(w.Context())
+	u.set(writing(wire.RunStarted, during(cancel)))
+	w.ends(w.begin(ctx, u, period, 0, w.forbidden), 0, ErrUnavailable, context.Canceled)
+}
+
+func TestAWithdrawnStartIsRunOnlyWithinTheCatchUp(t *testing.T) {
+	forJobsOnOneServer(t, func(w *jobWorld) {
+		log := w.at("2024-05-10 04:00 +00")
+		w.withdrawStart(w.user(), hourlyTwice)
+		w.hasRecorded("0 failed 0")
+		w.setClock("2024-05-10 04:30 +00")
+		log.start(hourlyTwice, succeeding)
+		log.after(time.Minute)
+	})
+}
+
+func TestAnInstanceLeavesARetryThatItHasWithdrawnToTheOthers(t *testing.T) {
+	forJobsOnOneServer(t, func(w *jobWorld) {
+		log := w.at("2024-05-10 04:00 +00")
+		w.calls(w.user(), hourlyTwice, failing, JobRan, errOfJob)
+		w.withdrawStart(w.host(), hourlyTwice)
+		w.hasRecorded("1 failed 0 - web%201")
+		w.setClock("2024-05-10 04:30 +00")
+		log.start(hourlyTwice, succeeding)
+		log.after(time.Minute)
+		log.startOn(w.user(), hourlyTwice, succeeding)
+		log.after(0, "10 04:00 #2")
+	})
+}
+
+func TestALoopThatIsOlderThanAPeriodStillWaitsForAHeldLock(t *testing.T) {
+	forJobsOnOneServer(t, func(w *jobWorld) {
+		log := w.at("2024-05-10 03:30 +00")
+		log.start(hourly, succeeding)
+		log.after(89*time.Minute, "10 04:00")
+		guard := w.holdElsewhere()
+		log.after(2 * time.Minute)
+		w.ok(guard.Release(w.Context()))
+		log.after(0, "10 05:00")
+	})
+}
+
 func TestARunThatOutlastsItsPeriodDelaysTheLatestTime(t *testing.T) {
 	for instances := 1; instances <= 2; instances++ {
 		forJobsOnOneServer(t, func(w *jobWorld) {
@@ -251,7 +312,7 @@ func TestAnErrorOfTheLockIsReportedAndEndsNoScheduledJob(t *testing.T) {
 		log.after(time.Minute + 25*time.Second)
 		log.hasLogged("the job cannot begin", 3)
 		w.pretend(nil)
-		log.after(jobErrorInterval, "10 04:00")
+		log.after(jobLogInterval, "10 04:00")
 	})
 }
 
@@ -263,6 +324,7 @@ func TestAChangedScheduleIsReportedOnceForEachTimeUnlessItNamesTheOldOne(t *test
 		log.start(hourly, succeeding)
 		log.after(62 * time.Minute)
 		log.hasLogged("name the old one in Was", 2)
+		log.hasLogged("Rolling back a schedule", 2)
 
 		log.start(Period{Cron: "0 * * * *", Zone: "UTC", Was: []string{"0 3 * * *"}}, succeeding)
 		log.after(time.Hour, "10 06:00")

@@ -56,6 +56,11 @@ func means(c *calendar.Calendar, recorded *wire.Schedule) bool {
 	return c.Means(recorded.Expression, recorded.Zone)
 }
 
+// isFormer reports whether this schedule takes over from a recorded one, which may be nil.
+func (r Rules) isFormer(recorded *wire.Schedule) bool {
+	return recorded != nil && slices.ContainsFunc(r.Former, func(former *calendar.Calendar) bool { return means(former, recorded) })
+}
+
 // dueBy is dueIn for the call's period among these periods. The last run, if any, must have had the same schedule.
 func (r Rules) dueBy(periods Periods, last *wire.Record, called, now time.Time) *Due {
 	number := periods.at(called).number
@@ -106,11 +111,12 @@ func (r Rules) dueIn(number int64, last *wire.Record) *Due {
 // dueAfterOther is DueRun for a last run that had another schedule.
 func (r Rules) dueAfterOther(last *wire.Record, called, now time.Time) (*Due, error) {
 	theirs := last.Schedule
-	takesOver := slices.ContainsFunc(r.Former, func(former *calendar.Calendar) bool { return means(former, theirs) })
+	takesOver := r.isFormer(theirs)
 	lasts := called.Before(theirs.Ends)
 	if lasts && !r.IsForced && !takesOver {
 		return nil, OtherSchedule(fmt.Sprintf("the job last ran by %.200q in %.64q, whose period lasts until %s, but this call has %q in %q; "+
-			"give all hosts the same schedule, or to change it, name the old one in Was",
+			"give all hosts the same schedule, or to change it, name the old one in Was; "+
+			`after a rollback, see "Rolling back a schedule" in docs/schedules.md`,
 			theirs.Expression, theirs.Zone, theirs.Ends.UTC().Format(time.RFC3339), r.Calendar.Expression(), r.Calendar.Zone()))
 	}
 	// A run that is forced from another zone, as from a laptop, keeps the recorded schedule. Replacing it would make
@@ -159,6 +165,9 @@ func resultOf(record *wire.Record) *wire.Record {
 
 // Scheduled returns the time that the run is for. It is zero for a named period.
 func (d *Due) Scheduled() time.Time { return d.Periods.Scheduled(d.period) }
+
+// IsFirstAttempt reports whether no run has begun in the period.
+func (d *Due) IsFirstAttempt() bool { return d.attempt == 1 }
 
 // Start returns the record of the run's start. The holder is a percent-encoded label.
 func (d *Due) Start(fencingToken int64, holder string) wire.Record {

@@ -1,6 +1,7 @@
 package job
 
 import (
+	"cmp"
 	"time"
 
 	"example.com/tenure/internal/wire"
@@ -45,15 +46,47 @@ func (l *Loop) ShouldTry(read wire.Reading, latest, began time.Time) bool {
 // and the job's record prevents a second run.
 func (l *Loop) Pass(now time.Time) { l.passed = now }
 
+// Skip leaves the scheduled times before the latest one behind, since no run begins for them any longer. It returns the
+// first and the last of those that the loop had not passed, unless the record shows that they had a run. began is when
+// the loop began. Call it before [Loop.ShouldTry].
+func (l *Loop) Skip(read wire.Reading, latest, began time.Time) (first, last time.Time, areThere bool) {
+	_, first = l.Around(cmp.Or(l.passed, began))
+	if !first.Before(latest) {
+		return first, last, false
+	}
+	l.passed = latest.Add(-time.Microsecond)
+	last, _ = l.Around(l.passed)
+	hadRun := first.Equal(last) && read.Record != nil && read.Record.Period == l.at(last).number && read.Record.Attempt > 0
+	return first, last, !hadRun
+}
+
+// IsOvertaken reports whether a read came too late for a scheduled time, and shows the run for a later one.
+func (l *Loop) IsOvertaken(read wire.Reading, scheduled, next time.Time) bool {
+	return !read.Now.Before(next) && read.Record != nil && read.Record.Period > l.at(scheduled).number
+}
+
+// IsLastAttempt reports whether the last run has no result yet, and leaves no run due for a scheduled time.
+func (l *Loop) IsLastAttempt(last *wire.Record, scheduled time.Time) bool {
+	if last == nil || last.State != wire.RunStarted {
+		return false
+	}
+	due, err := l.DueRun(last, scheduled, scheduled)
+	return due == nil && err == nil
+}
+
 // hasRetryLeft reports whether the run for a scheduled time has begun, and this instance may try it again. An instance
-// that has withdrawn a retry may not.
+// that has withdrawn a retry may not. A run by a former schedule counts for as long as it covers the scheduled time.
 func (l *Loop) hasRetryLeft(last *wire.Record, scheduled time.Time) bool {
 	// After a withdrawn first attempt, Attempt is 0.
-	if last == nil || last.Period != l.at(scheduled).number || last.Attempt == 0 {
+	if last == nil || last.Attempt == 0 {
 		return false
 	}
 	hasWithdrawn := last.State == wire.RunFailed && last.TookMillis == 0 && last.Holder == l.Holder
-	return !hasWithdrawn && l.isDue(last, scheduled)
+	due := l.dueFor(last, scheduled)
+	if hasWithdrawn || due == nil {
+		return false
+	}
+	return last.Period == l.at(scheduled).number || l.isFormer(last.Schedule) && due.period == last.Period
 }
 
 // wasMissed reports whether the job has run before, and is due for a scheduled time. After a change of schedule, nothing
@@ -63,11 +96,12 @@ func (l *Loop) wasMissed(last *wire.Record, scheduled time.Time) bool {
 		return false
 	}
 	lasts := last.Schedule != nil && scheduled.Before(last.Schedule.Ends)
-	return (last.Period == l.at(scheduled).number || !lasts) && l.isDue(last, scheduled)
+	return (last.Period == l.at(scheduled).number || !lasts) && l.dueFor(last, scheduled) != nil
 }
 
-func (l *Loop) isDue(last *wire.Record, scheduled time.Time) bool {
+// dueFor returns the run that is due for a scheduled time, or nil.
+func (l *Loop) dueFor(last *wire.Record, scheduled time.Time) *Due {
 	// Ignore the error, which says that another schedule is in force. No run is due then.
 	due, _ := l.DueRun(last, scheduled, scheduled)
-	return due != nil
+	return due
 }
