@@ -73,6 +73,8 @@ func (r *planRun) perform(call plannedCall) {
 		r.settle(v, order, err)
 	case "job":
 		r.runJob(ctx, v, lock)
+	case "loop":
+		r.runLoop(ctx, v, lock)
 	default:
 		panic("no call has the kind " + call.Kind)
 	}

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"example.com/tenure/internal/wire"
 )
 
 // planPath is the network between a client and a server.
@@ -70,8 +72,12 @@ func (p *planPath) carry(connection *relay, request frame) ([]byte, error) {
 		return nil, nil
 	}
 	reply, err := p.answer(link, request, isScript)
-	if request.words[0] != "client" && request.words[0] != "hello" {
+	// The story of a loop leaves the requests out, since it has thousands of polls.
+	if r.Loop == nil && request.words[0] != "client" && request.words[0] != "hello" {
 		r.tell("    %v>%d/%d %s = %s", p.client, p.server.index, link.number, strings.Join(request.words, " "), reply)
+	}
+	if r.Loop != nil && request.words.calls(wire.WriteRecordScript) {
+		r.observeRecord()
 	}
 	r.check()
 	if isScript && r.strikeAimed("after", p, link) {
@@ -174,6 +180,7 @@ func (r *planRun) strikeAimed(moment string, p *planPath, link *planLink) bool {
 func (r *planRun) strike(f plannedFault, hit *planLink) {
 	r.tell("FAULT %+v", f)
 	r.recordTrouble(f.Span + f.Delay)
+	r.struck = append(r.struck, struckFault{f, timeSpan{r.now(), r.now() + f.Span}})
 	for _, s := range r.servers {
 		if f.Server == everyOne || f.Server == s.index {
 			r.strikeServer(f, s)
@@ -229,6 +236,14 @@ func (r *planRun) strikePath(f plannedFault, p *planPath, hit *planLink) {
 		p.downUntil = max(p.downUntil, end)
 		p.setDown(true)
 		r.after(f.Span, func() { p.setDown(r.now() < p.downUntil) })
+	case "kill":
+		// The client says no further word to the server. It is closed only to end its goroutines.
+		p.downUntil = notYet
+		p.setDown(true)
+		p.client.isClosed = true
+		go r.close(p.client)
+	case "stalled log":
+		p.client.logStalledUntil = max(p.client.logStalledUntil, end)
 	case "silence":
 		p.silentUntil = max(p.silentUntil, end)
 	case "slow":

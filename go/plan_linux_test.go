@@ -21,6 +21,8 @@ type plan struct {
 	Retries int `json:",omitempty"`
 	Calls   []plannedCall
 	Faults  []plannedFault `json:",omitempty"`
+	// Loop is set only in the plans of TestRandomLoops.
+	Loop *plannedLoop `json:",omitempty"`
 }
 
 type plannedClient struct {
@@ -35,7 +37,7 @@ type plannedClient struct {
 
 // plannedCall is what each of Crowd goroutines does, Rounds times.
 type plannedCall struct {
-	// Kind is "acquire", "try", "run", "resume", "set", "try set", "submit" or "job".
+	// Kind is "acquire", "try", "run", "resume", "set", "try set", "submit", "job" or "loop".
 	Kind          string
 	At            time.Duration `json:",omitempty"`
 	Crowd, Rounds int

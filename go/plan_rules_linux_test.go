@@ -262,9 +262,7 @@ func (r *planRun) checkLoss(c *claim) {
 		return
 	}
 	outage := r.outageSince(r.now() - options.TTL - time.Second)
-	// A renewal may also have to end its pause, wait for a connection, and log in.
-	recovery := 100*ms + 20*c.client.Latency
-	r.require(outage+recovery >= options.TTL/2, "15.3 a short outage loses no lease",
+	r.require(outage+c.client.recoveryTime() >= options.TTL/2, "15.3 a short outage loses no lease",
 		"after an outage of %v: %v", outage, c.guard.Err())
 }
 

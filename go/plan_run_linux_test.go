@@ -35,6 +35,7 @@ type planRun struct {
 	aimed  []*plannedFault
 	events []string
 	facts
+	loopFacts
 }
 
 type planClient struct {
@@ -45,7 +46,16 @@ type planClient struct {
 	paths    []*planPath
 	batchers []*Batcher[int, struct{}, bool]
 	isClosed bool
+	// closing has an element during a call of Close.
+	closing chan struct{}
+	// hasStopped says that the client was closed only after its loop had returned.
+	hasStopped bool
+	// logStalledUntil is the end of a fault.
+	logStalledUntil time.Duration
 }
+
+// recoveryTime is how long after an outage a renewal may take to end its pause, wait for a connection, and log in.
+func (c *planClient) recoveryTime() time.Duration { return 100*ms + 20*c.Latency }
 
 // String is also the client's label.
 func (c *planClient) String() string { return fmt.Sprint("client", c.index) }
@@ -59,6 +69,7 @@ func (l planLab) run(t *testing.T, p plan) (r *planRun) {
 	})
 	defer watchdog.Stop()
 	r = &planRun{plan: p, facts: facts{lostKeysAt: longAgo, troubledUntil: longAgo}}
+	r.startedUntil = map[time.Duration]time.Duration{}
 	defer func() {
 		// A bubble panics if a goroutine outlasts it.
 		if cause := recover(); cause != nil {
@@ -81,6 +92,9 @@ func (l planLab) run(t *testing.T, p plan) (r *planRun) {
 }
 
 func (r *planRun) play() {
+	if r.Loop != nil && r.Loop.HadOtherSchedule {
+		r.storeOtherSchedule()
+	}
 	for _, f := range r.Faults {
 		r.after(f.At, func() { r.beginFault(f) })
 	}
@@ -94,7 +108,7 @@ func (r *planRun) play() {
 		together(len(r.clients), func(index int) { r.close(r.clients[index]) })
 	}
 	// A call that hangs has broken a rule by then, and Close ends it.
-	time.AfterFunc(15*time.Minute, closeAll)
+	time.AfterFunc(r.loopsEnd()+15*time.Minute, closeAll)
 	together(len(r.Calls), func(index int) {
 		together(r.Calls[index].Crowd, func(member int) {
 			call := r.Calls[index]
@@ -114,6 +128,9 @@ func (r *planRun) play() {
 	closeAll()
 	time.Sleep(settlingTime)
 	r.locked(r.checkData)
+	if r.Loop != nil {
+		r.locked(r.checkLoops)
+	}
 }
 
 // untilSettled returns how much longer the faults last, and the clients may then take to tidy up.
@@ -131,7 +148,7 @@ func (r *planRun) untilSettled() time.Duration {
 }
 
 func (r *planRun) open(index int) *planClient {
-	c := &planClient{plannedClient: r.Clients[index], index: index}
+	c := &planClient{plannedClient: r.Clients[index], index: index, closing: make(chan struct{}, 1)}
 	var models []*redis.Client
 	for _, server := range r.servers {
 		path := newPlanPath(c, server)
@@ -142,6 +159,9 @@ func (r *planRun) open(index int) *planClient {
 		models = append(models, model)
 	}
 	settings := []ClientOption{WithLogger(slog.New(slog.DiscardHandler))}
+	if r.Loop != nil {
+		settings = append(settings, WithLogger(slog.New(planLog{run: r, client: c})))
+	}
 	if r.Setup == "replicas" {
 		settings = append(settings, WithReplicas(1))
 	}
@@ -160,6 +180,9 @@ func (r *planRun) open(index int) *planClient {
 }
 
 func (r *planRun) close(c *planClient) {
+	// A second Close waits for the first at a mutex, which would make the virtual time stand still.
+	c.closing <- struct{}{}
+	defer func() { <-c.closing }()
 	r.locked(func() {
 		r.tell("%v closes", c)
 		c.isClosed = true

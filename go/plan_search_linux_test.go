@@ -15,15 +15,20 @@ import (
 )
 
 var (
-	planCount = flag.Uint64("plans", 200, "the number of random plans")
+	planCount = flag.Uint64("plans", 0, "the number of random plans, if not the test's own")
 	planSeed  = flag.Uint64("plans.seed", 0, "the seed of the first plan")
 	planTime  = flag.Duration("plans.for", 0, "the time for which to search, in place of a number of plans")
 	planFile  = flag.String("plans.replay", "", "a file with the plan to run in place of each random one")
 )
 
-func TestRandomPlans(t *testing.T) {
+func TestRandomPlans(t *testing.T) { searchPlans(t, randomPlan, 200) }
+
+// A plan with loops lasts for minutes, so fewer of them fit into the ordinary tests.
+func TestRandomLoops(t *testing.T) { searchPlans(t, randomLoopPlan, 40) }
+
+// searchPlans runs the plans of successive seeds: as many as the flags say, or else the usual number.
+func searchPlans(t *testing.T, planOf func(seed uint64) plan, usual uint64) {
 	l := newPlanLab(t)
-	planOf := randomPlan
 	if *planFile != "" {
 		var saved plan
 		text, err := os.ReadFile(*planFile)
@@ -36,7 +41,7 @@ func TestRandomPlans(t *testing.T) {
 	}
 	began := time.Now()
 	count := uint64(0)
-	for ; count == 0 || *planTime == 0 && count < *planCount || time.Since(began) < *planTime; count++ {
+	for ; count == 0 || *planTime == 0 && count < cmp.Or(*planCount, usual) || time.Since(began) < *planTime; count++ {
 		seed := *planSeed + count
 		if run := l.run(t, planOf(seed)); run.broken != "" {
 			t.Errorf("plan %d, with the seed %d, breaks %q after %v", count+1, seed, run.broken, time.Since(began).Round(time.Second))
@@ -86,6 +91,9 @@ func (p plan) smaller() (plans []plan) {
 		add(func(q *plan) { q.Calls[i].Rounds = (call.Rounds + 1) / 2 })
 		add(func(q *plan) { q.Calls[i].Sales = 0 })
 		add(func(q *plan) { q.Calls[i].Extend = 0 })
+	}
+	for i := range cmp.Or(p.Loop, &plannedLoop{}).Runs {
+		add(func(q *plan) { q.Loop.Runs[i] = plannedWork{} })
 	}
 	for i, options := range p.Options {
 		add(func(q *plan) { q.Options[i] = Options{TTL: options.TTL, OtherLibraries: options.OtherLibraries} })

@@ -53,15 +53,18 @@ pub(crate) fn test_crowds(invocation: Invocation<'_>) -> Result<(), CommandFailu
     run(tests.args(["-run", CROWDS]).args(invocation.args))
 }
 
-/// The gate's search of five minutes, through random plans with new seeds. The arguments are for
-/// the test, and can replace its seed or its time.
+/// The gate's searches through random plans with new seeds: five minutes for calls, and two for the
+/// loops of jobs. The arguments are for the tests, and can replace their seed or their time.
 pub(crate) fn search_plans(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
     // A search takes far fewer than a thousand seeds a second, so no two searches share one.
     let seed = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis().to_string();
-    let mut search = tool("go", &root().join("go"));
-    search.env(servers::ONE_SERVER, servers::one()?).env(NO_SKIPS, "1");
-    search.args(TEST).args(["-v", "-timeout=0", "-run=TestRandomPlans", "."]);
-    run(search.args(["-plans.for=5m", "-plans.seed", &seed]).args(invocation.args))
+    for (test, time) in [("TestRandomPlans", "5m"), ("TestRandomLoops", "2m")] {
+        let mut search = tool("go", &root().join("go"));
+        search.env(servers::ONE_SERVER, servers::one()?).env(NO_SKIPS, "1");
+        search.args(TEST).args(["-v", "-timeout=0", "-run", test, "."]);
+        run(search.args(["-plans.for", time, "-plans.seed", &seed]).args(invocation.args))?;
+    }
+    Ok(())
 }
 
 /// Runs the client's own tests. They start their servers themselves, except the emulated services.
