@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable
 from contextvars import ContextVar
 from datetime import datetime, timezone
@@ -11,7 +12,7 @@ from . import _arguments, _native, _signals
 from ._arguments import Key
 from ._codec import DEFAULT, Codec
 from ._errors import Busy, Error, Lost, Unavailable
-from ._log import logger
+from ._logger import log
 from ._pickling import Rebuilt
 
 T = TypeVar("T")
@@ -142,7 +143,7 @@ class Hold:
         is `Unavailable`.
         """
         if error is not None:
-            logger.warning("%s", failure)
+            log(logging.WARNING, "%s", failure)
         elif not isinstance(failure, Unavailable):
             raise failure
         # `Unavailable` is ignored: the work is done, and the engine logs and retries the release.
@@ -243,7 +244,7 @@ class RunHold(LockHold):
         # unconfirmed result, so others may see the job as failed.
         if _is_success(error):
             raise failure
-        logger.warning("%s", failure)
+        log(logging.WARNING, "%s", failure)
 
 
 def _is_success(error: BaseException | None) -> bool:

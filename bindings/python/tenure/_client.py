@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import functools
 import inspect
+import logging
 from collections.abc import Callable, Iterable
 from typing import Literal, ParamSpec, TypeVar, overload
 
-from . import _arguments, _base, _decorator, _log, _wait
+from . import _arguments, _base, _decorator, _log, _logger, _wait
 from ._arguments import Key, Options, OptionsWithWait, Seconds
 from ._errors import Busy, Error
 from ._guards import Guard
@@ -175,7 +176,7 @@ class Client(ClientBase):
         except Error as failure:
             if not any(details):
                 raise
-            _log.logger.warning("%s", failure)
+            _logger.log(logging.WARNING, "%s", failure)
 
 
 def current_guard() -> Guard:

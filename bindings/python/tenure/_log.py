@@ -7,14 +7,11 @@ from __future__ import annotations
 
 import atexit
 import functools
-import logging
 import os
 import threading
-import traceback
 
 from . import _credentials, _metrics, _native, _service
-
-logger = logging.getLogger("tenure")
+from ._logger import log, logger
 
 
 class _Forwarder:
@@ -31,11 +28,7 @@ class _Forwarder:
                 # Prefix the field names, since `logging` refuses an `extra` key that clashes with
                 # an attribute of the log record.
                 extra = {f"tenure_{name}": value for name, value in fields.items()}
-                try:
-                    logger.log(level, "%s", text, extra=extra)
-                except Exception:
-                    # A faulty handler or filter must not end the thread, or fail `close`.
-                    traceback.print_exc()
+                log(level, "%s", text, extra=extra)
 
     def flush_unless_exiting(self) -> None:
         with self._logging:

@@ -17,6 +17,7 @@ from typing import TypeAlias
 from . import _arguments, _native, _service
 from ._bell import Bell
 from ._errors import Unavailable
+from ._logger import log
 
 MetricsHook: TypeAlias = Callable[[str, float, Mapping[str, str]], object]
 
@@ -30,7 +31,6 @@ _INTERVAL = 1.0
 # In seconds: how long a fork or the exit waits for a hook that another thread is calling.
 _PATIENCE = 2.0
 
-_logger = logging.getLogger("tenure")
 
 current_hook: MetricsHook | None = None
 
@@ -133,10 +133,10 @@ def _report(entries: list[_Entry], hook: MetricsHook) -> None:
             for _ in range(times):
                 try:
                     hook(name, value, dict(labels))
-                except Exception:
+                except Exception as error:
                     # Go on with the other values, but log only the first failure.
                     if not has_failed:
-                        _logger.exception("the metrics hook failed for %s", name)
+                        log(logging.ERROR, "the metrics hook failed for %s", name, error=error)
                     has_failed = True
 
 

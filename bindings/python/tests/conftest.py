@@ -2,6 +2,7 @@
 
 import asyncio
 import inspect
+import logging
 import os
 import signal
 import uuid
@@ -151,6 +152,20 @@ def rival(url):
 def proxy(url):
     with Proxy(url) as proxy:
         yield proxy
+
+
+@pytest.fixture
+def faulty_filter():
+    """Makes each message of tenure raise an error. Returns the messages."""
+    messages = []
+
+    def add_request(record):
+        messages.append(record.getMessage())
+        raise LookupError("no request")
+
+    logging.getLogger("tenure").addFilter(add_request)
+    yield messages
+    logging.getLogger("tenure").removeFilter(add_request)
 
 
 @pytest.fixture

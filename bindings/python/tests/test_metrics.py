@@ -151,6 +151,22 @@ def test_a_failing_hook_is_logged_and_gets_the_other_values(blocking, key, caplo
     assert "the collector is down" in caplog.text
 
 
+def test_a_faulty_log_filter_does_not_end_the_report(blocking, key, faulty_filter):
+    names = []
+
+    def hook(name, value, labels):
+        names.append(name)
+        raise OSError("the collector is down")
+
+    tenure.report_metrics(hook)
+    try:
+        blocking.lock(key).acquire().release()
+    finally:
+        tenure.report_metrics(None)
+    assert {"tenure_acquired_total", "tenure_hold_seconds", "tenure_released_total"} < set(names)
+    assert any("the metrics hook failed" in message for message in faulty_filter)
+
+
 @pytest.mark.parametrize("runs_hooks", [True, False])
 def test_a_child_reports_only_its_own_counts_and_the_exit_reports_the_rest(programs, runs_hooks):
     def program(runs_hooks):
