@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import inspect
+import logging
+from types import FunctionType, MethodType
 
 from . import _arguments, _base, _native
 from ._arguments import Seconds
-from ._log import logger
+from ._logger import log
 from ._period import Period, native_period
 
 # The default of `catch_up` in seconds, which covers a restart of all instances.
@@ -17,6 +19,11 @@ CATCH_UP = 600
 PAUSE = 1
 
 _GENERATOR = "work: a generator would run after its lock is released; iterate it in the work"
+
+_NEEDS_RUN = (
+    "work: the function is called with the run as its only argument, which its parameters do not "
+    "allow; give it such a parameter, or wrap it, as in `lambda run: send_report()`"
+)
 
 
 class Schedule:
@@ -34,11 +41,15 @@ class Schedule:
         return self._lock.scheduled_runs(self._period, self._catch_up)
 
     def report_lock_error(self, error: Exception) -> None:
-        logger.error("the job %r cannot begin: %s", self.key, error)
+        log(logging.ERROR, "the job %r cannot begin: %s", self.key, error)
 
     def report_run_error(self, run: _base.RunHold, error: BaseException) -> None:
         message = "attempt %d of the job %r has ended with an error"
-        logger.error(message, run.attempt, self.key, exc_info=error)
+        log(logging.ERROR, message, run.attempt, self.key, error=error)
+
+    def report_exit(self, run: _base.RunHold, error: BaseException) -> None:
+        message = "attempt %d of the job %r has ended with %r, which stops the event loop"
+        log(logging.ERROR, message, run.attempt, self.key, error, error=error)
 
 
 def check_work(work: object) -> None:
@@ -46,6 +57,28 @@ def check_work(work: object) -> None:
         raise _arguments.wrong_type("work", "a function that takes the run", work)
     if inspect.isgeneratorfunction(work) or inspect.isasyncgenfunction(work):
         raise TypeError(_GENERATOR)
+    if _cannot_take_run(work):
+        raise TypeError(_NEEDS_RUN)
+
+
+def _cannot_take_run(work: object) -> bool:
+    """Whether the work is a plain function or method that a call with only the run would fail.
+
+    Other callables are not judged. A decorator's proxy, as from wrapt, shows the class and the
+    signature of the function that it wraps, although it may pass that function other arguments.
+    """
+    given = 1
+    if type(work) is MethodType:
+        work = work.__func__
+        given += 1
+    if type(work) is not FunctionType:
+        return False
+    code = work.__code__
+    if code.co_argcount < given and not code.co_flags & inspect.CO_VARARGS:
+        return True
+    if code.co_argcount - len(work.__defaults__ or ()) > given:
+        return True
+    return code.co_kwonlyargcount > len(work.__kwdefaults__ or ())
 
 
 def check_result(result: object) -> None:

@@ -36,12 +36,13 @@ class ScheduledJob:
     Args:
         lock: An exclusive lock, whose key names the job.
         period: One from `Period.cron` or `Period.every`.
-        work: The job.
+        work: The job, which takes the run as its only argument.
         catch_up: How long after a missed time a starting instance still runs it; ``None`` for no
             limit. It applies only to the latest time of a job that has run before.
 
     Raises:
         Invalid: The period is invalid, named or forced.
+        TypeError: The work is a generator, an async function, or cannot take the run.
     """
 
     __module__ = "tenure"
@@ -65,7 +66,9 @@ class ScheduledJob:
         self._work = work
 
     def start(self) -> None:
-        """Starts the job's thread, unless it runs in this process. It does not survive a fork.
+        """Starts the job's thread, unless it runs in this process.
+
+        The thread does not survive a fork. Under gevent it does, so start the job after the fork.
 
         Raises:
             Invalid: The lock has a bad key or option, or is not exclusive.
@@ -85,13 +88,23 @@ class ScheduledJob:
         atexit.unregister(_stop_all)
         atexit.register(_stop_all)
 
-    def stop(self) -> None:
+    def stop(self, *, wait: bool = True) -> None:
         """Ends the wait, and returns when a running job has ended and is recorded.
 
-        Inside the work, it returns at once. Close the client only afterwards, since that ends the
-        lease of a running job. A normal exit of Python stops all jobs too.
+        Inside this job's own work, it returns at once. Close the client only afterwards, since
+        that ends the lease of a running job. A normal exit of Python stops all jobs too.
+
+        Args:
+            wait: With ``False``, the call returns at once, and a running job goes on. To stop
+                several jobs, call ``stop(wait=False)`` on all, and then ``stop()`` on each, so that
+                none begins a run while you wait for another. Work that stops another job needs it
+                too, or two jobs could wait for each other forever.
         """
-        _stop(self._loops())
+        wait = _arguments.flag("wait", wait)
+        loops = self._loops()
+        _end_waits(loops)
+        if wait:
+            _join(loops)
 
     def __enter__(self) -> Self:
         """Starts the job."""
@@ -173,10 +186,13 @@ def _own_loops() -> list[_Loop]:
     return [loop for loop in _all_loops.copy() if loop.process == os.getpid()]
 
 
-def _stop(loops: list[_Loop]) -> None:
+def _end_waits(loops: list[_Loop]) -> None:
     for loop in loops:
         loop.stopping.set()
         loop.runs.stop()
+
+
+def _join(loops: list[_Loop]) -> None:
     for loop in loops:
         if loop.thread.is_alive() and loop.thread is not threading.current_thread():
             # A `join` that a signal interrupts can mark a running thread as ended, and the exit
@@ -186,4 +202,6 @@ def _stop(loops: list[_Loop]) -> None:
 
 
 def _stop_all() -> None:
-    _stop(_own_loops())
+    loops = _own_loops()
+    _end_waits(loops)
+    _join(loops)

@@ -2,6 +2,7 @@
 
 import asyncio
 import atexit
+import functools
 import logging
 import os
 import queue
@@ -14,36 +15,16 @@ import pytest
 import tenure
 import tenure.asyncio
 from support import OPTIONS, PATIENCE
-from support.waits import in_thread, until
+from support.jobs import YEAR, job_of, last_run, missed_job, store_run
+from support.waits import eventually, in_thread, until
 
 EACH_SECOND = tenure.Period.every(1)
-
-# No test outlasts a period of this.
-YEAR = 366 * 86_400
-
-
-def last_run(server, key):
-    """The attempt and the state in the record of the job's last run."""
-    return " ".join(server.get(f"{{{key}}}:tenure.run.last").split()[2:4])
-
-
-def miss_this_year(server, key):
-    """Stores the record of a run that precedes the latest scheduled time."""
-    number = server.time()[0] // YEAR - 1
-    server.set(f"{{{key}}}:tenure.run.every.{YEAR * 1000}", f"7 {number} 1 succeeded 5 - other")
 
 
 @pytest.fixture
 def due_job(server, key):
     """Makes jobs of the same API as their client, which are due as soon as they start."""
-
-    def due_job(client, work, **options):
-        miss_this_year(server, key)
-        api = tenure if isinstance(client, tenure.Client) else tenure.asyncio
-        period = tenure.Period.every(YEAR, **options)
-        return api.ScheduledJob(client.lock(key), period, work, catch_up=None)
-
-    return due_job
+    return lambda client, work, **options: missed_job(server, client.lock(key), work, **options)
 
 
 def errors_in(caplog):
@@ -83,6 +64,16 @@ def test_a_missed_time_is_left_out_without_a_catch_up(blocking, server, key):
     runs = queue.SimpleQueue()
     with tenure.ScheduledJob(blocking.lock(key), EACH_SECOND, runs.put, catch_up=0):
         assert runs.get(timeout=PATIENCE).scheduled.timestamp() > began
+
+
+def test_a_time_that_was_missed_minutes_ago_is_caught_up_by_default(blocking, server, key):
+    # The latest multiple of this interval is eight to nine minutes old.
+    missed = server.time()[0] - 480
+    length = missed // (missed // YEAR + 1)
+    store_run(server, key, length, periods_ago=1)
+    runs = queue.SimpleQueue()
+    with tenure.ScheduledJob(blocking.lock(key), tenure.Period.every(length), runs.put):
+        assert runs.get(timeout=PATIENCE).scheduled.timestamp() == missed // length * length
 
 
 def test_stop_waits_for_a_running_job_that_takes_another_lock(due_job, blocking, server, key):
@@ -165,6 +156,89 @@ async def test_stop_in_a_task_of_the_work_returns_and_the_job_can_start_again(du
         assert attempts.empty()
 
 
+def test_a_stop_without_a_wait_lets_the_job_finish_and_begins_no_retry(
+    due_job, blocking, server, key
+):
+    begun, proceed = threading.Event(), threading.Event()
+
+    def work(run):
+        begun.set()
+        proceed.wait()
+        raise OSError("out of paper")
+
+    job = due_job(blocking, work, retries=1)
+    job.start()
+    assert begun.wait(PATIENCE)
+    (thread,) = [thread for thread in threading.enumerate() if key in thread.name]
+    job.stop(wait=False)
+    assert last_run(server, key) == "1 started"
+    with pytest.raises(TypeError, match="wait: "):
+        job.stop(wait=5)
+    proceed.set()
+    thread.join()
+    assert last_run(server, key) == "1 failed"
+
+
+def test_two_jobs_stop_each_other_without_a_wait(blocking, server, key):
+    all_have_come = threading.Barrier(3)
+
+    def work(run):
+        all_have_come.wait()
+        for job in jobs:
+            job.stop(wait=False)
+        all_have_come.wait()
+
+    keys = [f"{key}:report", f"{key}:export"]
+    jobs = [missed_job(server, blocking.lock(one), work) for one in keys]
+    for job in jobs:
+        job.start()
+    for _ in range(2):
+        all_have_come.wait(PATIENCE)
+    for job in jobs:
+        job.stop()
+    assert [last_run(server, one) for one in keys] == ["1 succeeded"] * 2
+
+
+async def test_a_job_that_is_restarted_during_its_run_goes_on(due_job, aio):
+    attempts = []
+    proceed = asyncio.Event()
+
+    async def work(run):
+        attempts.append(run.attempt)
+        await proceed.wait()
+        raise OSError("out of paper")
+
+    job = due_job(aio, work, retries=1)
+    job.start()
+    await eventually(lambda: attempts)
+    stopping = asyncio.create_task(job.stop())
+    await asyncio.sleep(0)
+    async with job:
+        proceed.set()
+        await eventually(lambda: attempts == [1, 2])
+    await stopping
+
+
+async def test_work_that_stops_another_job_waits_for_its_run(due_job, aio, server, key):
+    begun, is_stopping = asyncio.Event(), asyncio.Event()
+    found = []
+
+    async def export(run):
+        begun.set()
+        await is_stopping.wait()
+
+    async def stop_export(run):
+        await begun.wait()
+        is_stopping.set()
+        await exports.stop()
+        found.append(last_run(server, key))
+
+    exports = due_job(aio, export)
+    async with exports, missed_job(server, aio.lock(f"{key}:other"), stop_export):
+        await eventually(lambda: found)
+    assert found == ["1 succeeded"]
+
+
 async def hidden(run):
     pytest.fail("the coroutine has run")
 
@@ -223,6 +297,50 @@ async def test_a_loss_cancels_the_work_and_not_the_loop(due_job, aio, server, ke
     assert tenure.Lost in [record.exc_info and record.exc_info[0] for record in caplog.records]
 
 
+async def test_a_faulty_log_filter_ends_no_loop(blocking, aio, server, key, faulty_filter, capsys):
+    work = raising(OSError("out of paper"))
+    with missed_job(server, blocking.lock(key), work, retries=1):
+        async with missed_job(server, aio.lock(f"{key}:aio"), work, retries=1):
+            await eventually(lambda: sum("attempt 2" in text for text in faulty_filter) == 2)
+    printed = capsys.readouterr().err
+    assert printed.count("LookupError: no request") >= 4
+    assert printed.count("OSError: out of paper") == 4
+
+
+async def test_a_faulty_log_filter_ends_no_loop_at_an_error_of_the_lock(url, key, faulty_filter):
+    address = url.replace("//", "//nobody:wrong@")
+    with tenure.Client(address, **OPTIONS) as blocking:
+        async with tenure.asyncio.Client(address, **OPTIONS) as aio:
+            with job_of(blocking.lock(key), EACH_SECOND, never):
+                async with job_of(aio.lock(key), EACH_SECOND, hidden):
+                    # Each loop reports its error twice.
+                    await eventually(lambda: sum("cannot begin" in m for m in faulty_filter) >= 4)
+
+
+@pytest.mark.parametrize(
+    ("cause", "code", "result"),
+    [("work", 3, "1 failed"), ("success", 0, "1 succeeded"), ("signal", 0, "1 failed")],
+)
+def test_an_exit_in_asyncio_is_logged_and_ends_the_process(
+    programs, url, server, key, cause, code, result
+):
+    async def program(url, key, cause, code):
+        async def work(run):
+            if cause == "signal":
+                signal.raise_signal(signal.SIGTERM)
+            await asyncio.to_thread(sys.exit, code)
+
+        signal.signal(signal.SIGTERM, lambda *_: sys.exit())
+        lock = tenure.asyncio.Client(url, **OPTIONS).lock(key)
+        async with tenure.asyncio.ScheduledJob(lock, tenure.Period.every(1), work):
+            await asyncio.Event().wait()
+
+    service = programs.start(program, url, key, cause, code)
+    assert service.wait() == (code, [])
+    assert f"attempt 1 of the job {key!r} has ended with SystemExit" in service.errors
+    assert last_run(server, key) == result
+
+
 def test_an_error_of_the_lock_is_logged_and_a_stop_ends_its_pause(url, key, caplog):
     with tenure.Client(url.replace("//", "//nobody:wrong@"), **OPTIONS) as client:
         with tenure.ScheduledJob(client.lock(key), EACH_SECOND, never):
@@ -276,6 +394,64 @@ async def test_bad_arguments_fail_at_once(blocking, aio):
             api.ScheduledJob(client.rw_lock("job").read(), EACH_SECOND, never).start()
     with pytest.raises(TypeError, match=r"tenure\.asyncio\.ScheduledJob"):
         tenure.ScheduledJob(blocking.lock("job"), EACH_SECOND, hidden)
+
+
+class Reports:
+    def without_run(self): ...
+
+    def with_run(self, run): ...
+
+
+class FunctionProxy:
+    """Looks like the function that it wraps, as wrapt's proxies do, but passes it no run."""
+
+    def __init__(self, function):
+        self.__wrapped__ = function
+
+    @property
+    def __class__(self):
+        return type(self.__wrapped__)
+
+    def __getattr__(self, name):
+        return getattr(self.__wrapped__, name)
+
+    def __call__(self, run):
+        return self.__wrapped__()
+
+
+@pytest.mark.parametrize(
+    "work",
+    [
+        lambda: None,
+        lambda **options: None,
+        lambda run, day: None,
+        lambda run, *, day: None,
+        Reports().without_run,
+    ],
+)
+def test_work_that_cannot_take_the_run_is_refused(blocking, aio, work):
+    for client in (blocking, aio):
+        with pytest.raises(TypeError, match="the run as its only argument"):
+            job_of(client.lock("job"), EACH_SECOND, work)
+
+
+@pytest.mark.parametrize(
+    "work",
+    [
+        lambda run, /: None,
+        lambda run=None: None,
+        lambda *arguments: None,
+        lambda run, day=1, *, zone="UTC": None,
+        Reports().with_run,
+        functools.partial(lambda day, run: None, 1),
+        functools.wraps(Reports().without_run)(lambda run: None),
+        FunctionProxy(lambda: None),
+    ],
+)
+def test_any_work_that_can_take_the_run_is_run(due_job, blocking, server, key, work):
+    with due_job(blocking, work):
+        until(lambda: server.exists(f"{{{key}}}:tenure.run.last"))
+        until(lambda: last_run(server, key) == "1 succeeded")
 
 
 def test_an_exit_lets_the_running_job_finish_before_earlier_hooks(programs, url, server, key):
@@ -345,6 +521,31 @@ def test_a_forked_child_has_a_loop_only_after_its_own_start(programs, url, key):
             ran.wait()
 
     assert programs.start(program, url, key).wait() == (0, ["0"])
+
+
+@pytest.mark.skipif(not hasattr(os, "fork"), reason="needs fork")
+def test_a_forked_child_can_start_a_job_that_its_parent_had_started(programs, url, server, key):
+    def program(url, key, year):
+        ran = threading.Event()
+        lock = tenure.Client(url, **OPTIONS).lock(key)
+        period = tenure.Period.every(year)
+        job = tenure.ScheduledJob(lock, period, lambda run: ran.set(), catch_up=None)
+        job.start()
+        if child := os.fork():
+            job.stop()
+            print("stopped")
+            sys.exit(os.waitpid(child, 0)[1])
+        input()
+        with job:
+            assert any(key in thread.name for thread in threading.enumerate())
+            ran.wait()
+
+    parent = programs.start(program, url, key, YEAR)
+    parent.expect("stopped")
+    store_run(server, key, YEAR, periods_ago=1)
+    parent.proceed()
+    assert parent.finish() == []
+    assert last_run(server, key) == "1 succeeded"
 
 
 def test_a_job_runs_and_stops_under_gevent_that_patches_after_the_import(programs, url, key):

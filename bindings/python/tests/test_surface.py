@@ -33,8 +33,8 @@ def test_both_apis_have_the_same_methods_and_parameters(name):
     blocking = public_members(getattr(tenure, name))
     aio = public_members(getattr(tenure.asyncio, name))
     assert blocking.keys() == aio.keys() - {"aclose", "without_cancellation"}
-    # asyncio has its own ways to limit a wait, so `lost` has no timeout there.
-    for member in blocking.keys() - {"lost"}:
+    # asyncio has its own ways to limit a wait, so `lost` and `stop` have no parameter for it.
+    for member in blocking.keys() - {"lost", "stop"}:
         if inspect.isfunction(blocking[member]):
             assert parameters(blocking[member]) == parameters(aio[member]), member
 

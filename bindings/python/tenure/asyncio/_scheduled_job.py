@@ -28,7 +28,8 @@ class ScheduledJob:
     """Runs ``work`` at each scheduled time, on one of the instances that have started this job.
 
     It has the arguments and rules of `tenure.ScheduledJob`, but the work is an async function. A
-    loss of the lock cancels it.
+    loss of the lock cancels it. As in any task, a ``SystemExit`` or ``KeyboardInterrupt`` in the
+    work stops the event loop; the job logs it first.
 
     Example::
 
@@ -81,8 +82,9 @@ class ScheduledJob:
     async def stop(self) -> None:
         """Ends the wait, and returns when a running job has ended and is recorded.
 
-        Inside the work, it returns at once. Cancelling this call does not cancel the job. Close the
-        client only afterwards, since that ends the lease of a running job.
+        Inside this job's own work, it returns at once. Cancelling this call does not cancel the
+        job. Close the client only afterwards, since that ends the lease of a running job. To stop
+        several jobs, pass these calls to ``asyncio.gather``.
         """
         if self._runs is not None:
             self._runs.stop()
@@ -124,5 +126,9 @@ class ScheduledJob:
                 _schedule.check_result(await result if inspect.isawaitable(result) else result)
         except (Exception, asyncio.CancelledError) as error:
             self._schedule.report_run_error(run, error)
+        except (SystemExit, KeyboardInterrupt) as error:
+            # A signal handler may have raised this, so the process must still end.
+            self._schedule.report_exit(run, error)
+            raise
         finally:
             self._running.discard(run)
