@@ -71,6 +71,7 @@ export class Job {
    * Runs `work` under the lock if the job is due, and records its result. An error of the work is a
    * failure, and is thrown again. A loss aborts `run.signal`, and the work is still awaited. If it
    * has used `signal` or `validFor`, or was told of the loss, its return is then a failure too.
+   * The run keeps the process alive for as long as it has its lease.
    *
    * `signal` and `Client.close` end only the wait, which uses up no attempt. After `signal`, the call
    * rejects with its reason. After `close`, the outcome is `running`.
@@ -116,6 +117,8 @@ export async function doRun<T>(
     lease.withdrawRun();
     throw early;
   }
+  // The work may await something that has no handle, such as an unreferenced timer.
+  const letExit = lease.keepProcessAlive();
   let value: Awaited<T>;
   try {
     value = await work(new JobRun(lease, key, started));
@@ -132,6 +135,8 @@ export async function doRun<T>(
     // The work's error says more than a failure to record it.
     await lease.endRun(false).catch(() => undefined);
     throw isAbortedBy(error, loss) ? loss : error;
+  } finally {
+    letExit();
   }
   await lease.endRun(true);
   return value;

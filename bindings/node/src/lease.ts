@@ -89,6 +89,16 @@ export class Lease {
     });
   }
 
+  /** Keeps the process alive until the lease is lost. Returns a function that ends this earlier. */
+  keepProcessAlive(): () => void {
+    return begin(this.held.lost(), true, () => {
+      // Abort the signal now, since the process may exit before `watch` is told of the loss.
+      if (this.#signal) {
+        this.loss();
+      }
+    });
+  }
+
   /** False once the holder has released or detached the lease. */
   get isOpen(): boolean {
     return this.#isOpen;

@@ -8,6 +8,7 @@ import { doRun, type JobRun, type StartedRun } from "./job.js";
 import { jobSettings } from "./job-options.js";
 import { exclusiveParts, type Lock, type LockParts } from "./lock.js";
 import type * as native from "./native.js";
+import { keepAlive, letExit } from "./thread.js";
 import { refuseLazy } from "./work.js";
 
 /** A run at each time of a cron expression. */
@@ -111,15 +112,25 @@ export class ScheduledJob {
       return;
     }
     const runs = valueOf(this.#native.scheduledRuns(this.#catchUp));
-    const { signal } = (this.#stopping = new AbortController());
+    const stopping = (this.#stopping = new AbortController());
+    const end = (): void => {
+      stopping.abort();
+    };
+    // Neither the wait nor a lease keeps the process alive while work outlasts its lease.
+    keepAlive();
+    const ignoreClose = this.#lock.callers.onClose(end);
+    onAbort(stopping.signal, () => {
+      ignoreClose();
+      letExit();
+    });
     // An earlier loop may still be running the job.
-    this.#ended = this.#ended.then(() => this.#repeat(runs, signal));
+    this.#ended = this.#ended.then(() => this.#repeat(runs, stopping.signal)).finally(end);
   }
 
   /**
-   * Ends the wait, and resolves when a running job has ended and is recorded. Inside the work, it
-   * resolves at once. It never rejects. Close the client only afterwards, since a closing client
-   * refuses the job's further locks.
+   * Ends the wait, and resolves when a running job has ended and is recorded. Inside this job's own
+   * work, it resolves at once. It never rejects. Close the client only afterwards, since a closing
+   * client refuses the job's further locks. To stop several jobs, pass these calls to `Promise.all`.
    */
   stop(): Promise<void> {
     this.#stopping?.abort();

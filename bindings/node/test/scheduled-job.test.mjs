@@ -6,26 +6,12 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 
 import { Job, readerOf, ScheduledJob } from "tenure";
 
+import { lastRun, missThisYear, storeRun, YEAR } from "./support/jobs.mjs";
 import { start } from "./support/programs.mjs";
 import { addressOf, connect, server, uniqueKey, url } from "./support/servers.mjs";
 import { aborted, deferred, isPending, until } from "./support/waits.mjs";
 
-// No test outlasts a period of this.
-const YEAR = 366 * 86_400_000;
-
 const never = () => assert.fail("the work has run");
-
-/** The attempt and the state in the record of the job's last run. */
-async function lastRun(key) {
-  const record = await server.get(`{${key}}:tenure.run.last`);
-  return record?.split(" ").slice(2, 4).join(" ");
-}
-
-/** Stores the record of a run that precedes the latest scheduled time. */
-async function missThisYear(key) {
-  const number = Math.floor(Date.now() / YEAR) - 1;
-  await server.set(`{${key}}:tenure.run.every.${YEAR}`, `7 ${number} 1 succeeded 5 - other`);
-}
 
 /** Starts a job that has missed its latest time, and so runs at once. */
 async function startDue(t, options, work) {
@@ -73,6 +59,39 @@ test("a scheduled job shares its record with Job, and takes over from a former s
   assert.match((await ran.promise).scheduled.toISOString(), /-07-01T00:00:00/);
   await job.stop();
   assert.equal((await new Job(lock, period).run(never)).outcome, "done");
+});
+
+test("a time that was missed minutes ago is caught up by default", async (t) => {
+  const key = uniqueKey();
+  // The latest multiple of this interval, in whole seconds, is eight to nine minutes old.
+  const missed = Date.now() - 480_000;
+  const every = Math.floor(missed / Math.ceil(missed / YEAR) / 1_000) * 1_000;
+  await storeRun(key, every, 1);
+  const times = [];
+  const job = new ScheduledJob(connect(t).lock(key), { every }, (run) => times.push(run.scheduled));
+  job.start();
+  await until(() => times.length > 0);
+  await job.stop();
+  assert.deepEqual(times, [new Date(missed - (missed % every))]);
+});
+
+test("stop after a restart waits for the run of the earlier loop", async (t) => {
+  const begun = deferred();
+  const proceed = deferred();
+  t.after(proceed.resolve);
+  const { job, key } = await startDue(t, {}, () => {
+    begun.resolve();
+    return proceed.promise;
+  });
+  await begun.promise;
+  void job.stop();
+  job.start();
+  const stopping = job.stop();
+  assert.equal(await lastRun(key), "1 started");
+  assert.ok(await isPending(stopping));
+  proceed.resolve();
+  await stopping;
+  assert.equal(await lastRun(key), "1 succeeded");
 });
 
 test("stop waits for a running job, which takes another lock and commits", async (t) => {
@@ -198,6 +217,61 @@ test("a started job keeps its process alive until it is stopped, and warns by de
   await program.expect("ended");
   await until(() => program.errors.includes("out of paper"));
 });
+
+for (const kind of ["a single call", "a stopped loop", "a loop whose lease has ended"]) {
+  test(`work without a handle keeps the process of ${kind} alive`, async (t) => {
+    const key = uniqueKey();
+    const program = start(
+      t,
+      ({ tenure, require, url, OPTIONS, key, due, kind }) => {
+        const { once } = require("node:events");
+        const outlastsLease = kind === "a loop whose lease has ended";
+        const limits = outlastsLease ? { maxHold: 2_000, minValidity: 0 } : {};
+        const lock = new tenure.Client(url, OPTIONS).lock(key, limits);
+        const job = new tenure.ScheduledJob(lock, { ...due, onError() {} }, work);
+        async function work(run) {
+          if (outlastsLease) {
+            await (run.signal.aborted || once(run.signal, "abort"));
+          } else {
+            void job.stop();
+          }
+          // An unreferenced timer fires only if something else keeps the event loop running.
+          await require("node:timers/promises").setTimeout(200, undefined, { ref: false });
+          console.log("finished");
+          void job.stop();
+        }
+        if (kind === "a single call") {
+          void new tenure.Job(lock, { name: "tonight" }).run(work);
+        } else {
+          job.start();
+        }
+      },
+      { key, due: await missThisYear(key), kind },
+    );
+    assert.deepEqual(await program.finish(), ["finished"]);
+  });
+}
+
+for (const ending of ["a forced close", "a stop and a loss"]) {
+  test(`hung work lets the process end after ${ending}`, async (t) => {
+    const key = uniqueKey();
+    const program = start(
+      t,
+      ({ tenure, url, OPTIONS, key, due, isClosed }) => {
+        const client = new tenure.Client(url, OPTIONS);
+        const lock = client.lock(key, isClosed ? {} : { maxHold: 2_000, minValidity: 0 });
+        const onError = (error) => console.log(error.code);
+        const job = new tenure.ScheduledJob(lock, { ...due, onError }, () => {
+          void (isClosed ? client.close({ force: true }) : job.stop());
+          return new Promise(() => {});
+        });
+        job.start();
+      },
+      { key, due: await missThisYear(key), isClosed: ending === "a forced close" },
+    );
+    assert.deepEqual(await program.finish(), ["lost"]);
+  });
+}
 
 test("bad arguments fail at once", (t) => {
   const client = connect(t);
