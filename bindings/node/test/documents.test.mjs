@@ -7,10 +7,19 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 
 import { transform } from "esbuild";
+import { Job } from "tenure";
 
 import { load, snippets } from "./support/manual.mjs";
 import { recipe } from "./support/recipes.mjs";
-import { connectWithin, OPTIONS, server, TTL, uniqueKey, url } from "./support/servers.mjs";
+import {
+  connect,
+  connectWithin,
+  OPTIONS,
+  server,
+  TTL,
+  uniqueKey,
+  url,
+} from "./support/servers.mjs";
 import { PATIENCE } from "./support/waits.mjs";
 
 const PRINTED_ADDRESS = "redis://127.0.0.1:6379";
@@ -90,6 +99,18 @@ test("the guide and the reference run and reach each log", async () => {
   assert.match(printed, /^# pass 2$/m);
 });
 
+test("the example of a migration throws once its attempts are used up", async (t) => {
+  const [example] = snippets("docs/node-reference.md").filter((code) => code.includes("migrate"));
+  const key = uniqueKey();
+  const job = new Job(connect(t).lock(key), { name: "v7", retries: 1 });
+  for (const attempt of [1, 2]) {
+    await assert.rejects(job.run(() => Promise.reject(new Error(`interrupted start ${attempt}`))));
+  }
+  const client = `const client = new (await import("tenure")).Client("${PRINTED_ADDRESS}");`;
+  const source = client + example.replace('"migrate"', `"${key}"`);
+  await assert.rejects(run(source), /Error: the database is not migrated: failed/);
+});
+
 test("the example for cloud logins keeps its lock while tokens expire", async (t) => {
   const user = uniqueKey();
   let token;
@@ -100,9 +121,9 @@ test("the example for cloud logins keeps its lock while tokens expire", async (t
     return server.client("KILL", "USER", user);
   }
 
-  const { connect } = await load(snippets("docs/addresses.md")[0]);
+  const example = await load(snippets("docs/addresses.md")[0]);
   await replaceToken("first");
-  const client = connect(url, user, async () => ({ token, lifetimeInMs: 900_000 }));
+  const client = example.connect(url, user, async () => ({ token, lifetimeInMs: 900_000 }));
   t.after(async () => {
     await client.close({ force: true });
     await server.acl("DELUSER", user);

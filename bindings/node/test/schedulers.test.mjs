@@ -1,5 +1,5 @@
-// The code of docs/jobs.md and docs/job-schedulers.md runs as printed, each instance in a process
-// with its real scheduler or framework.
+// The code of the pages on jobs runs as printed, each instance in a process with its real scheduler
+// or framework.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -8,6 +8,7 @@ import { describe, test } from "node:test";
 import { transformSync } from "esbuild";
 import { Job } from "tenure";
 
+import { lastRun } from "./support/jobs.mjs";
 import { start } from "./support/programs.mjs";
 import { connectRival, OPTIONS, server, uniqueKey, url } from "./support/servers.mjs";
 
@@ -22,7 +23,8 @@ function blocksOf(page) {
   return Array.from(text.matchAll(/^```[jt]s\n(.*?)^```/gms), (match) => match[1]);
 }
 
-const [LOOP, NESTJS_LOOP] = blocksOf("docs/jobs.md");
+const [LOOP, SEVERAL_JOBS] = blocksOf("docs/jobs.md");
+const [NESTJS_LOOP] = blocksOf("docs/job-frameworks.md");
 const [NODE_CRON] = blocksOf("docs/job-schedulers.md");
 
 /** What the page says to make of the recipe for node-cron, in NestJS. */
@@ -39,7 +41,7 @@ const NESTJS_CRON = `
   }`;
 
 test("the code is the same in Chinese", () => {
-  for (const page of ["jobs.md", "job-schedulers.md"]) {
+  for (const page of ["jobs.md", "job-frameworks.md", "job-schedulers.md"]) {
     assert.deepEqual(blocksOf(`docs/zh-CN/${page}`), blocksOf(`docs/${page}`));
   }
 });
@@ -53,7 +55,7 @@ function urlOf(source) {
  * through which the report takes another lock.
  */
 function moduleOf(code, key) {
-  const reports = urlOf("export const { sendReport } = globalThis;");
+  const reports = urlOf("export const { cleanUp, sendReport } = globalThis;");
   const client = `globalThis.client = new Client("${url}", { ...${JSON.stringify(OPTIONS)},`;
   const source = code
     .replace('new Client("redis://127.0.0.1:6379")', `${client} })`)
@@ -205,11 +207,8 @@ async function loopingInstance({ require, recipe, packages }) {
   globalThis.sendReport = async ({ signal }) => {
     await ready;
     const terminated = require("node:events").once(process, "SIGTERM");
-    // A listener for a signal does not keep the process alive.
-    process.stdin.resume();
     console.log("started");
     await terminated;
-    process.stdin.unref();
     await require("node:timers/promises").setImmediate();
     // Without a listener, a second signal ends the process before the call returns.
     process.kill(process.pid, "SIGTERM");
@@ -255,3 +254,46 @@ for (const { name, code, imports, exit } of LOOPS) {
     assert.equal((await job.run(assert.fail)).outcome, "done");
   });
 }
+
+test("several jobs stop together", async (t) => {
+  const [key, cleanup] = [uniqueKey(), uniqueKey()];
+  const rival = connectRival(t);
+  // The report has a retry left. The cleanup has just missed its time, and waits for its lock.
+  const report = new Job(rival.lock(key), { cron: CRON, zone: "UTC" });
+  await assert.rejects(
+    report.run(() => Promise.reject(new Error("no paper"))),
+    /no paper/,
+  );
+  const missed = new Date(Date.now() - 60_000);
+  const cron = `${missed.getUTCMinutes()} ${missed.getUTCHours()} * * *`;
+  await server.set(
+    `{${cleanup}}:tenure.run.cron`,
+    `7 0 1 succeeded 5 - other 60000000 UTC ${cron}`,
+  );
+  const guard = await rival.lock(cleanup).acquire();
+
+  // The cleanup's expression becomes a global, which `moduleOf` cannot take for the report's.
+  const code = SEVERAL_JOBS.replace("hourly-cleanup", cleanup).replace('"0 * * * *"', "missed");
+  const recipe = moduleOf(code, key);
+  const program = start(
+    t,
+    async ({ require, recipe, cron }) => {
+      globalThis.missed = cron;
+      globalThis.cleanUp = () => console.log("cleaning");
+      globalThis.sendReport = () => {
+        console.log("started");
+        return require("node:events").once(process.stdin, "data");
+      };
+      await import(recipe);
+    },
+    { recipe, cron },
+  );
+  await program.expect("started");
+  await server.awaitWaiters(cleanup, 1);
+  program.kill("SIGTERM");
+  await server.awaitWaiters(cleanup, 0);
+  await guard.release();
+  program.proceed();
+  assert.deepEqual(await program.finish(), []);
+  assert.equal(await lastRun(key), "2 succeeded");
+});

@@ -142,6 +142,7 @@ def test_a_holder_keeps_its_lock_while_cloud_tokens_expire(url, server, key):
         ("docs/migrating.md", "docs/zh-CN/migrating.md"),
         ("docs/migration-tables.md", "docs/zh-CN/migration-tables.md"),
         ("docs/jobs.md", "docs/zh-CN/jobs.md"),
+        ("docs/job-frameworks.md", "docs/zh-CN/job-frameworks.md"),
         ("docs/job-schedulers.md", "docs/zh-CN/job-schedulers.md"),
         ("docs/leader.md", "docs/zh-CN/leader.md"),
         ("docs/shares.md", "docs/zh-CN/shares.md"),

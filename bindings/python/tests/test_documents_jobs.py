@@ -1,14 +1,17 @@
-"""The loops of docs/jobs.md run as printed, each in its real host."""
+"""The loops of docs/jobs.md and docs/job-frameworks.md run as printed, each in its real host."""
 
+import asyncio
 import signal
 import socket
-from datetime import datetime, timezone
+from datetime import datetime, timedelta, timezone
 
 import pytest
 
 import tenure
 from support import OPTIONS
+from support.jobs import last_run, missed_job
 from support.manual import snippets
+from support.waits import eventually
 
 # A report goes on only when its job is told to stop. It then needs its lease and a thread pool,
 # which a wrong order of the shutdown would have taken away.
@@ -51,6 +54,17 @@ async def send_async_report(run):
     await asyncio.to_thread(send_report, run)
 """
 
+# A report that goes on when the test says so, and a cleanup that must not begin.
+TWO_JOBS = """
+def send_report(run):
+    print("started")
+    input()
+
+
+def clean_up(run):
+    print("cleaning")
+"""
+
 FLASK = """
 from flask import Flask
 
@@ -77,7 +91,8 @@ def write_page(tmp_path, url, blocking, key):
     blocking.lock(key).once(tenure.Period.cron(cron, "UTC")).fail()
 
     def write_page(name, text, imports=""):
-        (code,) = [code for code in snippets("docs/jobs.md") if text in code]
+        printed = snippets("docs/jobs.md") + snippets("docs/job-frameworks.md")
+        (code,) = [code for code in printed if text in code]
         code = code.replace('"redis://127.0.0.1:6379"', f"{url!r}, **{OPTIONS!r}")
         code = code.replace("nightly-report", key).replace("0 3 * * *", cron)
         if "tenure.asyncio" in code:
@@ -107,10 +122,57 @@ def terminate_in_report(program, lock):
 
 
 def test_the_plain_program_finishes_its_report_after_sigterm(write_page, programs, blocking, key):
-    write_page("service.py", "signal.pause()")
+    write_page("service.py", "with tenure.ScheduledJob")
     program = programs.python("service.py")
     _, code = terminate_in_report(program, blocking.lock(key))
     assert (code, program.errors) == (0, "")
+
+
+def test_several_jobs_stop_together(write_page, programs, tmp_path, blocking, server, key):
+    write_page("service.py", "stop(wait=False)")
+    (tmp_path / "reports.py").write_text(TWO_JOBS)
+    # The cleanup has just missed its time, and waits for its lock.
+    missed = datetime.now(timezone.utc) - timedelta(minutes=1)
+    cron = f"{missed.minute} {missed.hour} * * *"
+    cleanup = f"{key}:cleanup"
+    server.set(f"{{{cleanup}}}:tenure.run.cron", f"7 0 1 succeeded 5 - other 60000000 UTC {cron}")
+    service = tmp_path / "service.py"
+    code = service.read_text().replace("hourly-cleanup", cleanup)
+    service.write_text(code.replace('"0 * * * *"', repr(cron)))
+
+    with blocking.lock(cleanup).acquire():
+        program = programs.python("service.py")
+        program.expect("started")
+        server.await_waiters(cleanup, 1)
+        program.process.send_signal(signal.SIGTERM)
+        server.await_waiters(cleanup, 0)
+    program.proceed()
+    assert program.finish() == []
+    assert last_run(server, key) == "2 succeeded"
+
+
+async def test_several_jobs_stop_together_in_asyncio(aio, rival, server, key):
+    (code,) = [code for code in snippets("docs/jobs.md") if "asyncio.gather" in code]
+    printed = {}
+    exec(code, printed)
+    begun, proceed, stopping = asyncio.Event(), asyncio.Event(), asyncio.Event()
+
+    async def send_report(run):
+        begun.set()
+        await proceed.wait()
+
+    cleanup = f"{key}:cleanup"
+    jobs = [missed_job(server, aio.lock(one), send_report) for one in (key, cleanup)]
+    with rival.lock(cleanup).acquire():
+        service = asyncio.create_task(printed["run_jobs"](aio, jobs, stopping))
+        await eventually(lambda: begun.is_set() and server.waiters(cleanup))
+        stopping.set()
+        await eventually(lambda: not server.waiters(cleanup))
+    proceed.set()
+    await service
+    assert last_run(server, key) == "1 succeeded"
+    with pytest.raises(tenure.Closed):
+        await aio.ping()
 
 
 def test_fastapi_finishes_its_report_after_sigterm(write_page, programs, blocking, key):

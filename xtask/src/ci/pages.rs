@@ -5,16 +5,16 @@ use super::suite::Paths;
 #[rustfmt::skip]
 pub(super) const PYTHON: Paths = &[
     "README.md", "docs/acl.md", "docs/addresses.md", "docs/fencing.md", "docs/flash-sales.md",
-    "docs/guarded-writes.md", "docs/job-schedulers.md", "docs/jobs.md", "docs/keys.md",
-    "docs/leader.md", "docs/migrating.md", "docs/migration-tables.md", "docs/python.md",
-    "docs/python-reference.md", "docs/recipes.md", "docs/shares.md", "docs/tracing.md",
-    "docs/tutorial.md", "docs/examples/shop.py",
+    "docs/guarded-writes.md", "docs/job-frameworks.md", "docs/job-schedulers.md", "docs/jobs.md",
+    "docs/keys.md", "docs/leader.md", "docs/migrating.md", "docs/migration-tables.md",
+    "docs/python.md", "docs/python-reference.md", "docs/recipes.md", "docs/shares.md",
+    "docs/tracing.md", "docs/tutorial.md", "docs/examples/shop.py",
 ];
 
 #[rustfmt::skip]
 pub(super) const NODE: Paths = &[
-    "docs/addresses.md", "docs/flash-sales.md", "docs/job-schedulers.md", "docs/jobs.md",
-    "docs/leader.md", "docs/node.md", "docs/node-reference.md", "docs/tracing.md",
+    "docs/addresses.md", "docs/flash-sales.md", "docs/job-frameworks.md", "docs/job-schedulers.md",
+    "docs/jobs.md", "docs/leader.md", "docs/node.md", "docs/node-reference.md", "docs/tracing.md",
 ];
 
 #[rustfmt::skip]

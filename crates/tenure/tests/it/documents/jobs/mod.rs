@@ -1,11 +1,11 @@
-//! The loop of docs/jobs.md runs as printed.
+//! The loops of docs/jobs.md run as printed.
 
 #![expect(clippy::print_stderr, reason = "the printed loop reports its errors")]
 
 use std::{cell::RefCell, time::SystemTime};
 
 use tenure::job::Once;
-use tokio::sync::Notify;
+use tokio::sync::Barrier;
 
 use crate::{LIMIT, secs, servers::private};
 
@@ -23,18 +23,21 @@ fn the_guide_prints_the_tested_loop() {
 }
 
 #[tokio::test]
-async fn the_printed_loop_catches_up_retries_and_finishes_its_run_after_a_stop() {
+async fn the_printed_loops_catch_up_retry_and_finish_their_runs_after_a_stop() {
     let server = private().shim().start();
     let set_clock = |seconds: u64| server.clock().freeze_at_us(seconds.cast_signed() * 1_000_000);
     let client = tenure::Client::connect(&server.url()).unwrap();
-    let lock = client.lock("nightly-report");
-    let period = Period::cron(Calendar::new("0 3 * * *", "UTC").unwrap());
+    let jobs = [("nightly-report", "0 3 * * *"), ("hourly-cleanup", "0 * * * *")]
+        .map(|(key, cron)| (client.lock(key), Period::cron(Calendar::new(cron, "UTC").unwrap())));
     set_clock(SCHEDULED_S - 86_400);
-    let Once::Due(run) = lock.once(&period).await.unwrap() else { panic!("it is not due") };
-    run.succeed().await.unwrap();
+    for (lock, period) in &jobs {
+        let Once::Due(run) = lock.once(period).await.unwrap() else { panic!("it is not due") };
+        run.succeed().await.unwrap();
+    }
     set_clock(SCHEDULED_S + 60);
 
     let stop = Notify::new();
+    let both_run = Barrier::new(2);
     let attempts = RefCell::new(Vec::new());
     let send_report = async |run: &PeriodRun| {
         assert_eq!(run.scheduled(), Some(SystemTime::UNIX_EPOCH + secs(SCHEDULED_S)));
@@ -42,13 +45,20 @@ async fn the_printed_loop_catches_up_retries_and_finishes_its_run_after_a_stop()
         if run.attempt() == 1 {
             return false;
         }
+        both_run.wait().await;
         stop.notify_one();
         tokio::task::yield_now().await;
         true
     };
-    let reports = report_nightly(&client, stop.notified(), send_report);
-    tokio::time::timeout(LIMIT, reports).await.unwrap().unwrap();
+    let clean_up = async |_: &PeriodRun| {
+        both_run.wait().await;
+        true
+    };
+    let service = Box::pin(run_jobs(&client, stop.notified(), send_report, clean_up));
+    tokio::time::timeout(LIMIT, service).await.unwrap().unwrap();
 
     assert_eq!(attempts.take(), [1, 2]);
-    assert!(matches!(lock.once(&period).await.unwrap(), Once::Done(_)));
+    for (lock, period) in &jobs {
+        assert!(matches!(lock.once(period).await.unwrap(), Once::Done(_)));
+    }
 }
