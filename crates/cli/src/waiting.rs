@@ -276,6 +276,7 @@ fn not_acquired(
                 .hint("give all hosts the same --cron and --tz")
                 .hint("to change the schedule, add --was 'EXPR' or --was 'CRON_TZ=ZONE EXPR' with the old one")
                 .hint("--force runs the job now")
+                .hint("after a rollback, see \"Rolling back a schedule\" in docs/schedules.md")
         }
         AcquireError::OtherInterval { holder, .. } => {
             let what = format!(

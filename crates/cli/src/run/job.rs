@@ -1,6 +1,9 @@
-//! Begins the run of a periodic job, or says why it is skipped.
+//! Begins the run of a periodic job, or says why it is skipped, and awaits the record of its result.
 
-use std::time::{Duration, SystemTime};
+use std::{
+    pin::pin,
+    time::{Duration, SystemTime},
+};
 
 use tenure::{
     Client, Lock,
@@ -10,10 +13,11 @@ use tenure::{
 use crate::{
     args::{JobArgs, PeriodKind},
     duration::seconds,
-    events::Events,
+    events::{Event, Events},
     failure::{Failure, Skipped},
     holder::of_run,
     messages::print_message,
+    system::{ENDING, Moment},
     waiting::{self, WaitReporting},
 };
 
@@ -99,6 +103,31 @@ pub(super) fn begin(
         }
     }
 }
+
+/// Waits until a job's result is recorded, which can take a TTL during an outage. After a signal,
+/// returns `None` instead of waiting for longer than [`MAX_WAIT_AFTER_SIGNAL`] in all.
+///
+/// `was_interrupted` says that the command got a Ctrl-C that tenure did not get.
+pub(super) fn await_result<F: Future>(
+    recording: F,
+    was_interrupted: bool,
+    events: &mut Events,
+) -> Option<F::Output> {
+    let end = Moment::now() + MAX_WAIT_AFTER_SIGNAL;
+    let mut is_signalled = was_interrupted || events.was_told_to_end();
+    let mut recording = pin!(recording);
+    loop {
+        if let Some(recorded) = events.poll(recording.as_mut()) {
+            return Some(recorded);
+        }
+        if let Event::Signal(signal) = events.next(is_signalled.then_some(end))? {
+            is_signalled |= ENDING.contains(&signal);
+        }
+    }
+}
+
+/// Long enough for a restart of the server, and within the stop timeout of systemd and Kubernetes.
+const MAX_WAIT_AFTER_SIGNAL: Duration = Duration::from_secs(10);
 
 /// Returns a warning if a skipped call is far from every scheduled time. `called` is the time of
 /// the call, by this host's clock.

@@ -161,8 +161,12 @@ fn hold(
             held.give_up();
             (lease.key().clone(), reason, failure)
         }
-        Ok(Ended { end, .. }) => match release(held, end.code(), client, events) {
-            Ok(()) => {
+        Ok(Ended { end, .. }) => match release(held, end.code(), client, events, record) {
+            None => {
+                print_unrecorded(wanted, record);
+                return Ok(end.code());
+            }
+            Some(Ok(())) => {
                 if is_own {
                     print_released(wanted, record);
                 }
@@ -171,13 +175,15 @@ fn hold(
                 std::mem::forget(client.clone());
                 return Ok(end.code());
             }
-            Err(ReleaseError::NotHeld(Loss { key, reason, failure, .. })) => {
+            Some(Err(ReleaseError::NotHeld(Loss { key, reason, failure, .. }))) => {
                 (key, reason, failure.map(|failure| *failure))
             }
-            Err(ReleaseError::AlreadyReleased { key, .. }) => (key, LossReason::Released, None),
+            Some(Err(ReleaseError::AlreadyReleased { key, .. })) => {
+                (key, LossReason::Released, None)
+            }
             // The release is unconfirmed, but the command finished while the lease was valid. So
             // only warn, and return the command's exit code.
-            Err(error) => {
+            Some(Err(error)) => {
                 print_unconfirmed(&error, wanted, record);
                 return Ok(end.code());
             }
@@ -204,16 +210,23 @@ fn hold(
     Err(failure)
 }
 
-/// Releases the locks, and waits for the servers to confirm that.
+/// Releases the locks, and waits for the servers to confirm that. Returns `None` if a signal has
+/// ended the wait for the record of a job's result.
 fn release(
     held: HeldLock,
     code: u8,
     client: &Client,
     events: &mut Events,
-) -> Result<(), ReleaseError> {
+    record: &RunRecord,
+) -> Option<Result<(), ReleaseError>> {
     const MAX_WAIT: Duration = Duration::from_secs(2);
     let end = Moment::now() + MAX_WAIT;
-    match events.block_on(held.release(code)) {
+    let released = if matches!(held, HeldLock::Period(_)) {
+        job::await_result(held.release(code), record.interrupts.is_some(), events)?
+    } else {
+        events.block_on(held.release(code))
+    };
+    Some(match released {
         // The server may be restarting, or the connection may have gone silent. The engine keeps
         // retrying the release, and `close` waits for the answer. So close the client, but wait
         // only until `MAX_WAIT` is over.
@@ -224,7 +237,7 @@ fn release(
             }
         }
         released => released,
-    }
+    })
 }
 
 /// Creates the client, and a lock for each key. Sends nothing.
@@ -433,6 +446,16 @@ fn print_released(wanted: &RunArgs, record: &RunRecord) {
         }
         _ => format!("released the lock {key} after {}", seconds(held)),
     });
+}
+
+fn print_unrecorded(wanted: &RunArgs, record: &mut RunRecord) {
+    let key = wanted.shown_keys();
+    let message = format!(
+        "the result of the job {key} is not confirmed, and a signal has ended the wait for the \
+         server; the lock ends with its TTL, and the job may run again in this period"
+    );
+    record.reason(Some(&message));
+    print_message(&message);
 }
 
 fn print_unconfirmed(error: &ReleaseError, wanted: &RunArgs, record: &mut RunRecord) {

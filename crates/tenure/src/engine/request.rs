@@ -34,6 +34,9 @@ pub(crate) struct AcquireRequest {
     /// The end of a wait that spans several acquisitions. It also limits how long to wait for a
     /// node's answer, even if `wait` is `ONE_ATTEMPT`.
     pub(crate) deadline: Option<Timestamp>,
+    /// Whether the grant is released again if its caller takes no step for a TTL before it has
+    /// collected it.
+    pub(crate) must_be_collected: bool,
     pub(crate) ranking: Ranking,
     pub(crate) min_validity: Option<Duration>,
     /// The time limit for the vote of one of several nodes.
@@ -79,6 +82,7 @@ impl AcquireRequest {
             min_hold,
             wait: _,
             deadline: _,
+            must_be_collected: _,
             ranking: _,
             min_validity,
             node_limit,

@@ -107,7 +107,8 @@ pub enum AcquireError {
     #[error(
         "acquiring {}: this call schedules the job as {ours}, but {} last ran it as {theirs}, and \
          that period lasts for another {}s; give all hosts the same schedule, or name the old one \
-         with `Period::was` to change it",
+         with `Period::was` to change it; after a rollback, see \"Rolling back a schedule\" in \
+         docs/schedules.md",
         named(Some(key)),
         Holder::Tenure(holder.clone()),
         ends_in.as_secs()

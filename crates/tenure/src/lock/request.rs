@@ -114,6 +114,7 @@ impl LockOptions {
             min_hold: self.min_hold,
             wait,
             deadline: None,
+            must_be_collected: false,
             ranking: Ranking::default(),
             min_validity: self.min_validity,
             node_limit: self.node_limit,

@@ -147,7 +147,8 @@ fn hosts_that_disagree_are_told_so_even_if_they_are_quiet() {
     host("@daily", "UTC", &[]).code(0).stdout("2027-06-01T00:00:00+00:00\n").silent();
     host("0 0 * * *", "UTC", &[]).code(0).stdout("").silent();
     set(server.clock(), "2027-06-01T00:00-04:00");
-    let both = ["disagree", "in America/New_York", "but UTC ran it", "in UTC", "--force"];
+    let both =
+        ["disagree", "in America/New_York", "but UTC ran it", "in UTC", "--force", "Rolling back"];
     host("@daily", NEW_YORK, &[]).code(78).stdout("").mentions(&both);
     let report = host("0 4 * * *", "UTC", &["--wait", "1h", "--report", "1"]).code(78).stdout;
     assert_has(&report, &["\"outcome\":\"other_calendar\""]);

@@ -2,8 +2,11 @@
 
 use std::fs;
 
-use tenure_testkit::cli::{controlled_script, everywhere, expire, key, pid_in, quorum};
-use tenure_testkit::{Ran, Server, TempDir, Tenure};
+use rustix::process::Signal;
+use tenure_testkit::cli::{
+    OBEDIENT, controlled_script, everywhere, expire, is_running, key, pid_in, quorum,
+};
+use tenure_testkit::{PATIENCE, Ran, Server, ServerKind, TempDir, Tenure, eventually};
 
 fn once(servers: &str, key: &str, options: &[&str], script: &str) -> Ran {
     let once = Tenure::to("once").env("TENURE_SERVERS", servers).args(["--period", "monday"]);
@@ -60,4 +63,38 @@ fn a_server_that_loses_its_data_forgets_the_period_and_one_of_three_does_not() {
     let [running, next] = after_a_lost_server(&servers[..1]);
     running.code(70).mentions(&["lost the lock"]);
     next.code(0).stdout("ran\n");
+}
+
+/// The two signalled calls give up one after the other, so the outage of the third lasts for 20 s.
+#[test]
+fn a_result_is_recorded_after_a_long_outage_unless_a_signal_ends_the_wait() {
+    let server = Server::builder(ServerKind::Redis70).tcp().durable().start();
+    let start = |key: &str, script: &str| {
+        let options = ["--period", "monday", "--retry", "1", "--ttl", "10m", key];
+        Tenure::to("once").server(&server).args(options).sh(script).start()
+    };
+    let directories = [TempDir::new(), TempDir::new()];
+    let [(patient, end_patient), (late, end_late)] = [0, 1].map(|index| {
+        let (ready, done, script) = controlled_script(&directories[index]);
+        let call = start(&format!("job{index}"), &script);
+        let pid = pid_in(&ready);
+        (call, move || {
+            fs::write(done, "").unwrap();
+            eventually(PATIENCE, "the command has ended", || !is_running(pid));
+        })
+    });
+    let early = start("job2", OBEDIENT);
+    assert_eq!(early.receive(), "ready");
+    server.kill();
+    end_patient();
+
+    early.signal(Signal::TERM);
+    early.wait().code(0).mentions(&["a signal has ended the wait", "may run again"]);
+    end_late();
+    late.signal(Signal::TERM);
+    late.wait().code(0).mentions(&["a signal has ended the wait"]);
+
+    server.start_again();
+    patient.wait().code(0).silent();
+    start("job0", "echo ran").wait().code(0).stdout("");
 }

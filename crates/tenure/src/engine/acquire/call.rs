@@ -1,17 +1,23 @@
 //! Runs one call from its arrival to its reply.
 
-use std::rc::Rc;
+use std::{rc::Rc, sync::Arc};
+
+use tenure_core::Timestamp;
 
 use super::{
     acquisition::{Acquiring, discard},
     attempts::until_settled,
     caller::Caller,
 };
-use crate::engine::{
-    command::{AcquireReply, Acquired},
-    count::Counted,
-    inbox::Permit,
-    request::AcquireRequest,
+use crate::{
+    clock,
+    engine::{
+        command::{AcquireReply, Acquired},
+        count::Counted,
+        inbox::Permit,
+        lease::Leased,
+        request::AcquireRequest,
+    },
 };
 
 /// Starts an acquisition for a caller.
@@ -50,8 +56,23 @@ pub(in crate::engine) async fn acquire<P: Acquiring>(
     };
     if let Ok(Acquired::Yes(holding)) = &result {
         caller.handle_grant(holding);
+        if caller.request.must_be_collected {
+            let lease = (holding.id(), Arc::clone(holding.cell()));
+            protocol.context().calls.spawn(take_back_uncollected(Rc::clone(&protocol), lease));
+        }
     }
     if let Err(unwanted) = reply.send(result) {
         discard(&protocol, unwanted);
+    }
+}
+
+/// Releases a grant that is still uncollected at its deadline, or at the end of its lease.
+async fn take_back_uncollected<P: Acquiring>(protocol: Rc<P>, (id, cell): Leased) {
+    while let Some(deadline) = cell.collection().deadline() {
+        let loss = protocol.context().timers.timeout_at(deadline, cell.lost()).await;
+        let time = if loss.is_some() { Timestamp::MAX } else { clock::now() };
+        if cell.collection().forfeit_at(time) {
+            protocol.give_back(id);
+        }
     }
 }

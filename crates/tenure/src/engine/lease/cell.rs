@@ -15,7 +15,9 @@ use std::{
 use tenure_core::{FencingToken, LockKey, LossReason, Timestamp, Token, Ttl};
 use tokio::sync::Notify;
 
-use super::{group::LeaseGroup, release_progress::ReleaseProgress, work::WorkCount};
+use super::{
+    collection::Collection, group::LeaseGroup, release_progress::ReleaseProgress, work::WorkCount,
+};
 use crate::{
     clock,
     engine::{
@@ -77,6 +79,7 @@ pub(crate) struct LeaseCell {
     failing: Mutex<Option<Box<(Timestamp, RenewalFailure)>>>,
     /// The state that orders this lease's commits. Boxed, since many holders never commit.
     commits: OnceLock<Box<CommitOrder>>,
+    collection: Collection,
     work: WorkCount,
     release: ReleaseProgress,
 }
@@ -130,9 +133,14 @@ impl LeaseCell {
             changed: Notify::new(),
             failing: Mutex::new(None),
             commits: OnceLock::new(),
+            collection: Collection::default(),
             work: WorkCount::default(),
             release: ReleaseProgress::default(),
         }
+    }
+
+    pub(crate) const fn collection(&self) -> &Collection {
+        &self.collection
     }
 
     pub(crate) const fn work(&self) -> &WorkCount {

@@ -1,6 +1,7 @@
 //! The leases that a client holds, for both protocols.
 
 mod cell;
+mod collection;
 mod group;
 mod holder_requests;
 mod key_state;

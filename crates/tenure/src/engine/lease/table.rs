@@ -165,6 +165,9 @@ impl<D: LeaseDetails> Leases<D> {
         let status = Arc::clone(&self.status);
         let cell = LeaseCell::new(key.clone(), token, fencing_token, slots, settings.ttl, status);
         let cell = Arc::new(cell);
+        if request.must_be_collected {
+            cell.collection().expect_by(clock::now() + settings.ttl.get());
+        }
         cell.set_max_hold(settings.max_hold);
         cell.set_hold_until(lease.hold_until());
         cell.set_deadline(lease.deadline(), lease.excuse());
@@ -226,7 +229,9 @@ impl<D: LeaseDetails> Leases<D> {
                 // Record, log and wake in this order. A log handler must already see the guard as
                 // invalid, and the loss must be logged before the holder wakes up.
                 entry.cell.record_loss(reason.clone());
-                event::lost(entry.cell.key(), &entry.class, reason);
+                if entry.cell.collection().is_collected() {
+                    event::lost(entry.cell.key(), &entry.class, reason);
+                }
                 entry.cell.announce_loss();
                 entry.details.handle_loss();
             }

@@ -23,8 +23,9 @@ pub(in crate::engine) struct ReleaseOutcome {
     /// When the key's TTL has passed.
     expiry: Timestamp,
     lost: Option<LossReason>,
-    /// Whether the loss was logged when it was noticed.
-    is_loss_logged: bool,
+    /// Whether to log a loss: it was not logged when it was noticed, and somebody has relied on the
+    /// lease.
+    logs_loss: bool,
     reply: Option<ReleaseReply>,
 }
 
@@ -39,7 +40,7 @@ impl ReleaseOutcome {
             held_for: clock::now().since(entry.lease.granted()),
             expiry: entry.end_of_ttl(),
             lost: entry.cell.loss(),
-            is_loss_logged: entry.lease.lost().is_some(),
+            logs_loss: entry.lease.lost().is_none() && entry.cell.collection().is_collected(),
             reply,
         }
     }
@@ -50,7 +51,7 @@ impl ReleaseOutcome {
         let key = self.cell.key();
         match &result {
             Ok(()) => event::released(key, &self.class, self.cell.fencing_token(), self.held_for),
-            Err(ReleaseError::NotHeld(loss)) if !self.is_loss_logged => {
+            Err(ReleaseError::NotHeld(loss)) if self.logs_loss => {
                 event::lost(key, &self.class, &loss.reason);
             }
             Err(_) => {}

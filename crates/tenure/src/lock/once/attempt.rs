@@ -3,15 +3,17 @@
 
 use std::ops::ControlFlow::{self, Break, Continue};
 
-use tenure_core::{Holder, HolderLabel, JobState, RecordName, Recorded, Wait, eviction, wire};
+use tenure_core::{Holder, HolderLabel, JobState, RecordName, Recorded, eviction, wire};
 
 use super::{
     Once, PeriodRun,
     call::{Call, Due, ServerTime, withdrawn},
+    grant::{GrantTerms, has_ended, keep_grant},
+    records::MAX_OUTAGE,
     run::Start,
 };
 use crate::{
-    engine::{AcquireKind, RecordRead},
+    engine::RecordRead,
     error::{AcquireError, FailedStep},
     guard::LockGuard,
     lock::{Lock, period::micros, wait_budget::WaitBudget},
@@ -32,7 +34,8 @@ impl Lock {
             // reads the record again: the job may have ended although the lock is still held, as
             // during a minimum hold.
             let is_last = budget.is_over();
-            match self.attempt(&mut call, &read, budget.left()).await {
+            let terms = GrantTerms { wait: budget.left(), must_be_collected: !is_last };
+            match self.attempt(&mut call, &read, terms).await {
                 Ok(Once::Running(_)) if !is_last => {}
                 Err(error) if budget.outlasts(&error) => {}
                 Ok(found) => {
@@ -71,7 +74,7 @@ impl Lock {
         &self,
         call: &mut Call<'_>,
         first: &RecordRead,
-        wait: Wait,
+        terms: GrantTerms,
     ) -> Result<Once, AcquireError> {
         let time = ServerTime::of(first);
         let settled = match self.decide(call, first).await? {
@@ -92,9 +95,9 @@ impl Lock {
             }
             return Ok(settled);
         }
-        let guard = match self.acquire_unbegun(AcquireKind::IfFree, wait).await? {
+        let guard = match self.acquire_for_job(terms).await? {
             Ok(guard) => guard,
-            Err(missed) => return Ok(Once::Running(missed.held.map(|held| held.holder))),
+            Err(holder) => return Ok(Once::Running(holder)),
         };
         match self.begin(&guard, call, time).await? {
             Continue(start) => {
@@ -152,10 +155,16 @@ impl Lock {
         call: &mut Call<'_>,
         earlier: ServerTime,
     ) -> Result<ControlFlow<Once, Start>, AcquireError> {
+        keep_grant(guard);
         // Another client may have run the job since the first read.
         let read = self.read_for_run(call.name, Some(call.open_for(earlier))).await?;
+        keep_grant(guard);
         let due = match self.decide(call, &read).await? {
             Continue(due) => due,
+            // Without the lock, a run that has no result may be alive.
+            Break(Once::Failed(run)) if run.state == JobState::Started && has_ended(guard) => {
+                return Ok(Break(Once::Running(None)));
+            }
             Break(settled) => {
                 _ = self.write_again(guard, call, &read).await;
                 return Ok(Break(settled));
@@ -167,6 +176,9 @@ impl Lock {
             return Err(self.no_quorum(FailedStep::RuleOutRun, errors));
         }
         self.rule_out_eviction(call, &due, &read)?;
+        if !self.collect(guard) {
+            return Ok(Break(Once::Running(None)));
+        }
         let holder = match wire::holder(guard.token().as_bytes()) {
             Holder::Tenure(label) => label,
             _ => HolderLabel::default(),
@@ -178,13 +190,13 @@ impl Lock {
         // not use up one of the job's attempts.
         let withdrawal = withdrawn(&record, due.overridden.as_ref());
         let on_cancel = self.withdraw_when_dropped(guard, call.name, &withdrawal, keep);
-        let recorded = self.insist_on_record(guard, call.name, &record, keep).await;
+        let recorded = self.insist_on_record(guard, call.name, &record, keep, MAX_OUTAGE).await;
         on_cancel.disarm();
         let not_begun = match recorded {
-            Ok(Recorded::Written) => {
+            Ok(Recorded::Written) if !has_ended(guard) => {
                 return Ok(Continue(Start { due, record, time: ServerTime::of(&read) }));
             }
-            Ok(Recorded::Gone) => Ok(Break(Once::Running(None))),
+            Ok(Recorded::Written | Recorded::Gone) => Ok(Break(Once::Running(None))),
             Ok(Recorded::Other(holder)) => Ok(Break(Once::Running(Some(holder)))),
             Err(error) => Err(self.not_begun(FailedStep::RecordStart, error)),
         };

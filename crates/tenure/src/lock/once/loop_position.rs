@@ -6,7 +6,10 @@ use std::{ops::ControlFlow::Continue, time::Duration};
 use tenure_core::HolderLabel;
 
 use super::call::{Call, WITHDRAWN};
-use crate::{engine::RecordRead, lock::period::Interval};
+use crate::{
+    engine::RecordRead,
+    lock::period::{Interval, OtherSchedule::Former},
+};
 
 /// How far a job's loop has come, by the servers' clocks.
 #[derive(Debug)]
@@ -57,10 +60,14 @@ impl LoopPosition {
     /// has withdrawn a retry may not, or it would get that retry again at once.
     fn has_retry_left(&self, call: &Call<'_>, read: &RecordRead, interval: Interval) -> bool {
         let Some(last) = &read.record else { return false };
+        let Ok(Continue(due)) = call.decide(read) else { return false };
+        // A run of a former schedule has a period of that schedule, which its retry keeps.
+        let is_former = matches!(call.period.other_schedule_of(last), Some((_, Former)));
+        let period = if is_former { due.period } else { interval.number };
         // After a withdrawn first attempt, `attempt` is 0.
-        let has_begun = last.period == interval.number && last.attempt > 0;
+        let has_begun = last.period == period && last.attempt > 0;
         let has_withdrawn = last.state == WITHDRAWN && last.holder == self.label;
-        has_begun && !has_withdrawn && is_due(call, read)
+        has_begun && !has_withdrawn
     }
 }
 

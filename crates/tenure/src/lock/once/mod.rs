@@ -5,6 +5,7 @@ mod call;
 #[cfg(test)]
 #[cfg(feature = "cron")]
 mod change_tests;
+mod grant;
 mod loop_position;
 mod past_run;
 mod records;
@@ -128,6 +129,10 @@ impl Lock {
     /// job is due here if the period permits a [retry](Period::retries), and [`Once::Failed`]
     /// otherwise. [`Once::Running`] means that the wait is over. However long the call waits, it
     /// belongs to the period in which it began.
+    ///
+    /// If the call is granted the lock while its future is not polled, as on a blocked executor, the
+    /// lock is released after a TTL. The call then tries again when it is polled. Only its last
+    /// attempt, at the end of the wait, keeps the lock for it.
     ///
     /// # Errors
     ///

@@ -4,10 +4,13 @@ use std::time::Duration;
 
 use tenure_core::{JobRecord, RecordName, Recorded, Ttl};
 
-use super::call::{Call, ServerTime};
+use super::{
+    call::{Call, ServerTime},
+    grant::GrantTerms,
+};
 use crate::{
     clock,
-    engine::{AcquireKind, Command, Engine, ONE_ATTEMPT, RecordRead, ops},
+    engine::{Command, Engine, ONE_ATTEMPT, RecordRead, ops},
     error::{AcquireError, ConfigError, FailedStep, InspectError, NoQuorum, NodeError, NodeErrors},
     guard::LockGuard,
     lock::{Lock, period::KEEP_RUN},
@@ -34,16 +37,18 @@ impl Lock {
         read.map_err(|error| self.not_begun(FailedStep::Read, error))
     }
 
-    /// Writes a record, and retries through an outage while the lease is valid. A job whose start
-    /// is not recorded runs nowhere, and one whose success is not recorded may run again.
+    /// Writes a record, and retries through an outage while the lease is valid, for up to `longest`.
+    /// A job whose start is not recorded runs nowhere, and one whose success is not recorded may run
+    /// again.
     pub(super) async fn insist_on_record(
         &self,
         guard: &LockGuard,
         name: &RecordName,
         record: &JobRecord,
         keep: Ttl,
+        longest: Duration,
     ) -> Result<Recorded, InspectError> {
-        let end = clock::now() + MAX_OUTAGE;
+        let end = clock::now() + longest;
         loop {
             // No pause is needed here: the engine pauses between its own tries, for up to two
             // seconds in total.
@@ -85,7 +90,8 @@ impl Lock {
 
     /// Takes the lock for a moment, to give the record of a run to the servers that lack it.
     pub(super) async fn restore_record(&self, call: &Call<'_>, earlier: ServerTime) -> Option<()> {
-        let guard = self.acquire_unbegun(AcquireKind::IfFree, ONE_ATTEMPT).await.ok()?.ok()?;
+        let terms = GrantTerms { wait: ONE_ATTEMPT, must_be_collected: true };
+        let guard = self.acquire_for_job(terms).await.ok()?.ok()?;
         if let Ok(read) = self.read_record(call.name, Some(call.open_for(earlier))).await {
             // Write in any case, since the server that lacks the record may not be among those that
             // answered this time.
@@ -179,5 +185,6 @@ fn write_of(
     })
 }
 
-/// How long a caller retries writing a record: long enough for a restart or a failover.
-const MAX_OUTAGE: Duration = Duration::from_secs(10);
+/// How long a caller retries writing a start or its withdrawal, and at least a result: long enough
+/// for a restart.
+pub(super) const MAX_OUTAGE: Duration = Duration::from_secs(10);

@@ -4,7 +4,10 @@ use std::time::{Duration, SystemTime};
 
 use tenure_core::{JobRecord, JobState, LockKey, LossReason, RecordName, Recorded};
 
-use super::call::{Call, Due, ServerTime, withdrawn};
+use super::{
+    call::{Call, Due, ServerTime, withdrawn},
+    records::MAX_OUTAGE,
+};
 use crate::{
     error::{InspectError, Loss, ReleaseError},
     guard::LockGuard,
@@ -132,6 +135,9 @@ impl PeriodRun {
     /// Records that the job succeeded, and releases the lock. No client runs it again in this
     /// period.
     ///
+    /// During an outage, this keeps trying while the lease lasts: for up to a TTL, or 10 s if that
+    /// is longer. Closing the client ends the lease.
+    ///
     /// # Errors
     ///
     /// [`ReleaseError::NotHeld`] if the lock was lost during the job, so nothing was recorded.
@@ -175,7 +181,7 @@ impl PeriodRun {
         // Clear the minimum hold, so that the release frees the lock at once: the work never began.
         self.guard.cell().set_min_hold(None);
         self.record = withdrawn(&self.record, self.due.overridden.as_ref());
-        let recorded = self.record(self.record.state).await;
+        let recorded = self.record(self.record.state, MAX_OUTAGE).await;
         let key = self.guard.key().clone();
         self.guard.release().await?;
         Self::judge(&key, recorded)
@@ -186,7 +192,10 @@ impl PeriodRun {
     }
 
     async fn finish(mut self, state: JobState) -> Result<(), ReleaseError> {
-        let recorded = self.record(state).await;
+        // Keep trying for as long as the lease can outlast an outage. An earlier release would let
+        // another client repeat the job.
+        let longest = self.guard.cell().ttl().get().max(MAX_OUTAGE);
+        let recorded = self.record(state, longest).await;
         let key = self.guard.key().clone();
         let released = self.guard.release().await;
         Self::judge(&key, recorded)?;
@@ -199,11 +208,15 @@ impl PeriodRun {
         }
     }
 
-    async fn record(&mut self, state: JobState) -> Result<Recorded, InspectError> {
+    async fn record(
+        &mut self,
+        state: JobState,
+        longest: Duration,
+    ) -> Result<Recorded, InspectError> {
         self.record.state = state;
         let Self { guard, lock, period, name, record, began, .. } = self;
         let keep = period.keep_at(record.period, began.now_us());
-        let recorded = lock.insist_on_record(guard, name, record, keep).await;
+        let recorded = lock.insist_on_record(guard, name, record, keep, longest).await;
         if recorded.is_err() {
             guard.cell().release().set_result_unconfirmed();
         }

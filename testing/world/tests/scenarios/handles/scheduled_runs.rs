@@ -262,6 +262,24 @@ fn the_run_of_a_killed_instance_is_retried_only_if_the_period_permits_it() {
 }
 
 #[test]
+fn a_deploy_that_moves_a_job_retries_the_run_that_it_has_killed() {
+    for (expression, next) in [("50 * * * *", 110), ("20 * * * *", 80)] {
+        let world = World::new();
+        let log = Log::at_full_hour(&world);
+        let [alice, bob, _] = instances(&world, &world.server().url());
+        let _old = log.start(&alice, &cron("0 * * * *").retries(1));
+        world.advance(HOUR - ms(29_500));
+        alice.kill();
+
+        let was = Calendar::new("0 * * * *", "UTC").unwrap();
+        let _new = log.start(&bob, &cron(expression).retries(1).was(was));
+
+        world.advance(55 * MINUTE);
+        assert_eq!(log.runs.take(), [(60, 1), (60, 2), (next, 1)]);
+    }
+}
+
+#[test]
 fn a_run_that_outlasts_its_period_delays_the_latest_time() {
     for count in [1, 3] {
         let world = World::new();
@@ -301,6 +319,7 @@ fn a_changed_schedule_is_reported_once_for_each_time_unless_it_names_the_old_one
     assert_eq!(log.after(&world, 21 * MINUTE), NONE);
     let errors = log.errors.take();
     assert!(matches!(errors[..], [AcquireError::OtherCalendar { .. }, _]), "{errors:?}");
+    assert!(errors[0].to_string().contains("Rolling back a schedule"));
 
     let _moved = log.start(&bob, &period.was(Calendar::new("0 * * * *", "UTC").unwrap()));
     assert_eq!(log.after(&world, 10 * MINUTE), [30]);
