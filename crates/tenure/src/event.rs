@@ -174,6 +174,35 @@ pub(crate) fn schedule_changed(key: &LockKey, was: &str) {
     tracing::warn!(%key, was = %Shown::new(was), "{what}");
 }
 
+/// Warns that no instance had a run for these scheduled times, in Unix microseconds.
+pub(crate) fn job_held(key: &LockKey, first_us: u64, last_us: u64, holder: &Holder) {
+    let what = "a scheduled time had no run, since the job's lock was held";
+    tracing::warn!(%key, first = %time(first_us), last = %time(last_us), %holder, "{what}");
+}
+
+/// Warns that a loop has not run these scheduled times. Another instance may have.
+pub(crate) fn job_passed(key: &LockKey, first_us: u64, last_us: u64, cause: &str) {
+    let what = "a scheduled time passed without a run on this instance";
+    tracing::warn!(%key, first = %time(first_us), last = %time(last_us), cause, "{what}");
+}
+
+/// Warns that a run has lost its lock without a result, as when its process is killed.
+pub(crate) fn job_unfinished(key: &LockKey, scheduled_us: u64, attempt: u32, holder: &Holder) {
+    let what = "the job's last attempt did not finish, and no retry is left";
+    tracing::warn!(%key, scheduled = %time(scheduled_us), attempt, %holder, "{what}");
+}
+
+/// Shows a scheduled time in RFC 3339. Without the feature `cron`, which brings the library for
+/// dates, it shows Unix seconds.
+fn time(unix_us: u64) -> String {
+    let since_1970 = Duration::from_micros(unix_us);
+    #[cfg(feature = "cron")]
+    if let Ok(time) = jiff::Timestamp::try_from(std::time::UNIX_EPOCH + since_1970) {
+        return time.to_string();
+    }
+    since_1970.as_secs_f64().to_string()
+}
+
 /// A warning about an address that works, but is not safe.
 pub(crate) fn unwise_address(warning: &str) {
     tracing::warn!(warning, "unsafe address");
@@ -365,6 +394,8 @@ mod tests {
             released(&key, &class, fencing_token, Duration::ZERO);
             release_unconfirmed(&key, &error);
             schedule_changed(&key, odd);
+            job_held(&key, 0, 0, &holder);
+            job_unfinished(&key, 0, 1, &holder);
             node_lost(&error, true);
             node_lost(&error, false);
             login_not_renewed(&error);
@@ -443,6 +474,9 @@ mod tests {
             off_schedule(&key);
             clock_set_back(&key, Duration::ZERO);
             schedule_changed(&key, "was");
+            job_held(&key, 0, 0, &holder);
+            job_passed(&key, 0, 0, "cause");
+            job_unfinished(&key, 0, 1, &holder);
             unwise_address("warning");
             for warning in [
                 NodeWarning::Restarted,

@@ -37,6 +37,9 @@ pub(crate) struct AcquireRequest {
     /// Whether the grant is released again if its caller takes no step for a TTL before it has
     /// collected it.
     pub(crate) must_be_collected: bool,
+    /// How long attempts may fail on end before the caller gets their error, although its wait has
+    /// time left. Unlike a shorter wait, this lets a healthy waiter keep its place in the queue.
+    pub(crate) max_outage: Option<Duration>,
     pub(crate) ranking: Ranking,
     pub(crate) min_validity: Option<Duration>,
     /// The time limit for the vote of one of several nodes.
@@ -83,6 +86,7 @@ impl AcquireRequest {
             wait: _,
             deadline: _,
             must_be_collected: _,
+            max_outage: _,
             ranking: _,
             min_validity,
             node_limit,

@@ -115,6 +115,7 @@ impl LockOptions {
             wait,
             deadline: None,
             must_be_collected: false,
+            max_outage: None,
             ranking: Ranking::default(),
             min_validity: self.min_validity,
             node_limit: self.node_limit,

@@ -12,6 +12,7 @@ use crate::{
 };
 
 /// The time budget of a wait that spans several acquisitions, and the backoff between them.
+#[derive(Debug)]
 pub(super) struct WaitBudget {
     began: Timestamp,
     wait: Wait,

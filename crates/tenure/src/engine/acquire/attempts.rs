@@ -70,7 +70,7 @@ pub(in crate::engine) async fn until_settled<P: Acquiring>(
             }
             decision
         };
-        let retry = match decision {
+        let retry = match progress.limit_outage(decision) {
             Decision::Hold(fencing_token) => {
                 contact.record_answer();
                 // Boxed, since the measurement is rare, and each waiter's future must stay small.

@@ -13,6 +13,7 @@ use super::{
     run::Start,
 };
 use crate::{
+    clock,
     engine::RecordRead,
     error::{AcquireError, FailedStep},
     guard::LockGuard,
@@ -24,7 +25,7 @@ impl Lock {
     /// over. `first` is a recent read of the job's record.
     pub(super) async fn settle(
         &self,
-        mut call: Call<'_>,
+        call: &mut Call<'_>,
         first: RecordRead,
         budget: &mut WaitBudget,
     ) -> Result<Once, AcquireError> {
@@ -34,10 +35,14 @@ impl Lock {
             // reads the record again: the job may have ended although the lock is still held, as
             // during a minimum hold.
             let is_last = budget.is_over();
-            let terms = GrantTerms { wait: budget.left(), must_be_collected: !is_last };
-            match self.attempt(&mut call, &read, terms).await {
+            let terms = GrantTerms {
+                wait: budget.left(),
+                must_be_collected: !is_last,
+                max_outage: call.max_outage,
+            };
+            match self.attempt(call, &read, terms).await {
                 Ok(Once::Running(_)) if !is_last => {}
-                Err(error) if budget.outlasts(&error) => {}
+                Err(error) if call.max_outage.is_none() && budget.outlasts(&error) => {}
                 Ok(found) => {
                     self.engine.log(|| call.warn_of(&found));
                     return Ok(found);
@@ -45,7 +50,10 @@ impl Lock {
                 Err(error) => return Err(error),
             }
             budget.pause(&self.engine).await;
-            (read, _) = self.read_patiently(call.name, budget).await?;
+            read = match call.max_outage {
+                Some(_) => self.read_for_run(call.name, None).await?,
+                None => self.read_patiently(call.name, budget).await?.0,
+            };
         }
     }
 
@@ -95,7 +103,9 @@ impl Lock {
             }
             return Ok(settled);
         }
-        let guard = match self.acquire_for_job(terms).await? {
+        let acquired = self.acquire_for_job(terms).await?;
+        call.answered = clock::now();
+        let guard = match acquired {
             Ok(guard) => guard,
             Err(holder) => return Ok(Once::Running(holder)),
         };
@@ -127,10 +137,10 @@ impl Lock {
     /// has served the call's tick. Only a due run costs a further request.
     async fn decide(
         &self,
-        call: &Call<'_>,
+        call: &mut Call<'_>,
         own: &RecordRead,
     ) -> Result<ControlFlow<Once, Due>, AcquireError> {
-        let decision = call.decide(own)?;
+        let decision = call.see(own)?;
         let tick = call.tick();
         if decision.is_break() || !tick.can_clash() {
             return Ok(decision);
@@ -201,7 +211,7 @@ impl Lock {
             Err(error) => Err(self.not_begun(FailedStep::RecordStart, error)),
         };
         _ = self.write_record(guard, call.name, &withdrawal, keep).await;
-        call.withdraw(withdrawal);
+        call.withdrawal = Some(withdrawal);
         not_begun
     }
 }

@@ -53,7 +53,23 @@ pub(super) struct Call<'a> {
     pub(super) began_us: u64,
     /// Set if this call could not confirm the record of its start: the record that it then tried to
     /// write instead, which says that the job did not begin.
-    withdrawal: Option<JobRecord>,
+    pub(super) withdrawal: Option<JobRecord>,
+    /// Set for the call of a loop, which reports an outage. Such a call ends at its first error, and
+    /// its wait for the lock outlasts an outage for only this long.
+    pub(super) max_outage: Option<Duration>,
+    /// What the latest read of the call has shown.
+    pub(super) seen: Seen,
+    /// When the call's latest wait for the lock ended without an error, if one has.
+    pub(super) answered: Timestamp,
+}
+
+/// What a call has read, from which a loop tells why it got no run.
+#[derive(Debug, Default)]
+pub(super) struct Seen {
+    pub(super) last: Option<JobRecord>,
+    pub(super) wall_us: u64,
+    /// Whether the first attempt of a period was due.
+    pub(super) is_unbegun: bool,
 }
 
 /// A run that is due.
@@ -87,13 +103,22 @@ impl Due {
 }
 
 impl<'a> Call<'a> {
-    pub(super) const fn new(
+    pub(super) fn new(
         key: &'a LockKey,
         period: &'a Period,
         name: &'a RecordName,
         began_us: u64,
     ) -> Self {
-        Self { period, name, key, began_us, withdrawal: None }
+        Self {
+            period,
+            name,
+            key,
+            began_us,
+            withdrawal: None,
+            max_outage: None,
+            seen: Seen::default(),
+            answered: Timestamp::default(),
+        }
     }
 
     /// Decides from a read of the job's record whether the job is due. Returns `Continue` with the
@@ -106,6 +131,17 @@ impl<'a> Call<'a> {
             return self.decide_after_other(last, theirs, other, read.wall_us);
         }
         Ok(self.decide_by(self.period, last, read.wall_us))
+    }
+
+    /// Like `decide`, and notes what the read has shown.
+    pub(super) fn see(
+        &mut self,
+        read: &RecordRead,
+    ) -> Result<ControlFlow<Once, Due>, AcquireError> {
+        let decision = self.decide(read)?;
+        let is_unbegun = matches!(&decision, Continue(due) if due.attempt == 1);
+        self.seen = Seen { last: self.last_of(read).cloned(), wall_us: read.wall_us, is_unbegun };
+        Ok(decision)
     }
 
     pub(super) const fn tick(&self) -> Tick<'a> {
@@ -155,7 +191,7 @@ impl<'a> Call<'a> {
 
     /// Returns the record of the last run. If that is a start that this call has tried to withdraw,
     /// returns the withdrawal instead, since the call knows that the job did not begin.
-    fn last_of<'r>(&'r self, read: &'r RecordRead) -> Option<&'r JobRecord> {
+    pub(super) fn last_of<'r>(&'r self, read: &'r RecordRead) -> Option<&'r JobRecord> {
         match (&read.record, &self.withdrawal) {
             (Some(read), Some(withdrawal)) if read.number == withdrawal.number => Some(withdrawal),
             (read, _) => read.as_ref(),
@@ -281,11 +317,6 @@ impl<'a> Call<'a> {
             None => self.period.recorded_calendar(due.period).map(Arc::new),
         };
         record
-    }
-
-    /// Notes that the job did not begin, in case the servers keep the record of its start.
-    pub(super) fn withdraw(&mut self, withdrawal: JobRecord) {
-        self.withdrawal = Some(withdrawal);
     }
 }
 

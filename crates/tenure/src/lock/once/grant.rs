@@ -1,5 +1,7 @@
 //! The lock of a job, from its grant until the call collects it to start a run.
 
+use std::time::Duration;
+
 use tenure_core::{Holder, Wait};
 
 use crate::{
@@ -17,6 +19,8 @@ pub(super) struct GrantTerms {
     /// Whether the engine takes the grant back if the call is not polled for a TTL. A call's last
     /// attempt keeps its grant, since no other attempt could run the job.
     pub(super) must_be_collected: bool,
+    /// How long an outage may last before it ends the wait.
+    pub(super) max_outage: Option<Duration>,
 }
 
 impl Lock {
@@ -27,6 +31,7 @@ impl Lock {
     ) -> Result<Result<LockGuard, Option<Holder>>, AcquireError> {
         let mut request = self.acquire_request(AcquireKind::IfFree, terms.wait)?;
         request.must_be_collected = terms.must_be_collected;
+        request.max_outage = terms.max_outage;
         let command = |request, reply| Command::Acquire { request, reply };
         let acquired = self.ask_for_lease(request, command).await?;
         Ok(acquired.map_err(|missed| missed.held.map(|held| held.holder)))

@@ -8,7 +8,7 @@ use tenure_core::HolderLabel;
 use super::call::{Call, WITHDRAWN};
 use crate::{
     engine::RecordRead,
-    lock::period::{Interval, OtherSchedule::Former},
+    lock::period::{Interval, OtherSchedule::Former, Period},
 };
 
 /// How far a job's loop has come, by the servers' clocks.
@@ -42,7 +42,7 @@ impl LoopPosition {
         let passed_us = *self.passed_us.get_or_insert_with(|| {
             let late_by = Duration::from_micros(read.wall_us.saturating_sub(latest.scheduled_us));
             if late_by < self.catch_up && was_missed(call, read, latest) {
-                latest.scheduled_us.saturating_sub(1)
+                latest.scheduled_us.saturating_sub(1).min(began_us)
             } else {
                 began_us
             }
@@ -56,6 +56,21 @@ impl LoopPosition {
         self.passed_us = Some(wall_us);
     }
 
+    /// Leaves all scheduled times before `latest` behind. Returns the first and the last of those
+    /// that the loop was not done with.
+    pub(super) fn skip_to(
+        &mut self,
+        latest: Interval,
+        period: &Period,
+    ) -> Option<(Interval, Interval)> {
+        let before_us = latest.scheduled_us.checked_sub(1)?;
+        let passed_us = self.passed_us.filter(|passed_us| *passed_us < before_us)?;
+        self.passed_us = Some(before_us);
+        let (_, first) = period.intervals_around(passed_us)?;
+        let (last, _) = period.intervals_around(before_us)?;
+        (first.scheduled_us <= last.scheduled_us).then_some((first, last))
+    }
+
     /// Whether a run in this period has begun, and this instance may try it again. An instance that
     /// has withdrawn a retry may not, or it would get that retry again at once.
     fn has_retry_left(&self, call: &Call<'_>, read: &RecordRead, interval: Interval) -> bool {
@@ -66,7 +81,9 @@ impl LoopPosition {
         let period = if is_former { due.period } else { interval.number };
         // After a withdrawn first attempt, `attempt` is 0.
         let has_begun = last.period == period && last.attempt > 0;
-        let has_withdrawn = last.state == WITHDRAWN && last.holder == self.label;
+        // A start that the loop itself has withdrawn, as in an outage, never reached the work.
+        let is_own_try = call.withdrawal.as_ref().is_some_and(|own| own.number == last.number);
+        let has_withdrawn = last.state == WITHDRAWN && last.holder == self.label && !is_own_try;
         has_begun && !has_withdrawn
     }
 }

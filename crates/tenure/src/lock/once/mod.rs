@@ -7,6 +7,8 @@ mod call;
 mod change_tests;
 mod grant;
 mod loop_position;
+mod loop_warnings;
+mod outage;
 mod past_run;
 mod records;
 mod run;
@@ -184,8 +186,8 @@ impl Lock {
         let (key, name) = self.checked_job(period)?;
         let mut budget = WaitBudget::begin(Wait::Within(longest));
         let (first, called_us) = self.read_patiently(&name, &mut budget).await?;
-        let call = Call::new(&key, period, &name, period.began_us(called_us));
-        match Box::pin(self.settle(call, first, &mut budget)).await? {
+        let mut call = Call::new(&key, period, &name, period.began_us(called_us));
+        match Box::pin(self.settle(&mut call, first, &mut budget)).await? {
             Once::Done(PastRun { due_again_in: Some(due_again_in), .. })
             | Once::Failed(PastRun { due_again_in: Some(due_again_in), .. }) => {
                 Err(AcquireError::ClockSetBack { key, due_again_in })

@@ -90,7 +90,7 @@ impl Lock {
 
     /// Takes the lock for a moment, to give the record of a run to the servers that lack it.
     pub(super) async fn restore_record(&self, call: &Call<'_>, earlier: ServerTime) -> Option<()> {
-        let terms = GrantTerms { wait: ONE_ATTEMPT, must_be_collected: true };
+        let terms = GrantTerms { wait: ONE_ATTEMPT, must_be_collected: true, max_outage: None };
         let guard = self.acquire_for_job(terms).await.ok()?.ok()?;
         if let Ok(read) = self.read_record(call.name, Some(call.open_for(earlier))).await {
             // Write in any case, since the server that lacks the record may not be among those that

@@ -1,10 +1,16 @@
 //! Waiting for scheduled times, for a job that keeps its own schedule.
 
-use std::time::Duration;
+use std::{mem, ops::ControlFlow::Break, time::Duration};
 
-use tenure_core::{LockKey, RecordName, Timestamp, Wait};
+use tenure_core::{JobRecord, JobState, LockKey, RecordName, Timestamp, Wait};
 
-use super::{Once, PeriodRun, call::Call, loop_position::LoopPosition};
+use super::{
+    Once, PeriodRun,
+    call::{Call, Seen},
+    loop_position::LoopPosition,
+    loop_warnings::{Cause, LoopWarnings},
+    outage::{Outage, REPORT_INTERVAL},
+};
 use crate::{
     clock,
     engine::RecordRead,
@@ -54,6 +60,7 @@ impl Lock {
         period.check_scheduled().map_err(|error| self.bad_input(error))?;
         Ok(ScheduledRuns {
             lock: self.clone(),
+            warnings: LoopWarnings::new(self.clone(), key.clone()),
             key,
             name,
             // Ignore `Period::delayed_by`, since a caller's pause does not move the scheduled times.
@@ -61,6 +68,10 @@ impl Lock {
             position: LoopPosition::new(ScheduledRuns::DEFAULT_CATCH_UP, label),
             began: None,
             pause_end: Timestamp::default(),
+            outage: None,
+            healthy_at: Timestamp::default(),
+            withdrawal: None,
+            cause: Cause::Absence,
         })
     }
 
@@ -119,6 +130,10 @@ impl Lock {
 /// unavailable then, the job may begin late, up to the following scheduled time. While another
 /// instance runs the job, this one waits, and takes over after a failure if the period permits a
 /// [retry](Period::retries).
+///
+/// The loop logs a warning if a time that it has waited for gets no run: because the lock was held,
+/// the servers failed, or this instance was busy or paused. It also warns of a run that did not
+/// finish and has no retry left.
 #[must_use = "the job runs only while `next` is awaited"]
 #[derive(Debug)]
 pub struct ScheduledRuns {
@@ -131,6 +146,16 @@ pub struct ScheduledRuns {
     began: Option<Timestamp>,
     /// When the pause after the last error ends.
     pause_end: Timestamp,
+    /// Set if the last step has failed in an outage.
+    outage: Option<Outage>,
+    /// The time before which the current step has not failed.
+    healthy_at: Timestamp,
+    /// The latest withdrawal of a start. It outlasts its call, since an outage may have kept it from
+    /// the servers.
+    withdrawal: Option<JobRecord>,
+    warnings: LoopWarnings,
+    /// The cause to name if the next read shows that scheduled times have passed.
+    cause: Cause,
 }
 
 impl ScheduledRuns {
@@ -154,15 +179,16 @@ impl ScheduledRuns {
     /// # Errors
     ///
     /// Those of [`Lock::once`]. Report the error, and call this method again, which first pauses
-    /// for 10 s unless it has waited through an outage. An outage is reported every 10 s, or at the
-    /// following scheduled time if it began while the lock was awaited.
+    /// for 10 s unless it has waited through an outage. An outage, which includes a server that
+    /// refuses writes, is reported every 10 s, also during the wait for the lock.
     /// [`AcquireError::OtherCalendar`] and [`AcquireError::OtherInterval`] are reported once for
     /// each scheduled time. A clock that was set back is only logged.
     ///
     /// # Cancel safety
     ///
     /// As [`Lock::once`]. A later call goes on with the same scheduled time, so this method suits
-    /// `select!`.
+    /// `select!`. A future that is kept without being polled holds the lock for only a TTL, as in
+    /// [`Lock::once_within`].
     pub async fn next(&mut self) -> Option<Result<PeriodRun, AcquireError>> {
         sleep_until(&self.lock.engine, self.pause_end).await;
         let result = self.await_run().await;
@@ -173,45 +199,141 @@ impl ScheduledRuns {
         };
         CallCount::of(&self.lock).count(ending);
         if result.as_ref().is_err_and(|error| !is_outage(error)) {
-            self.pause_end = clock::now() + ERROR_INTERVAL;
+            self.pause_end = clock::now() + REPORT_INTERVAL;
         }
         Some(result)
     }
 
+    /// Takes steps until one gets a run, or has an error to report.
     async fn await_run(&mut self) -> Result<PeriodRun, AcquireError> {
         loop {
-            let (read, began_us) = self.read().await?;
-            let now_us = read.wall_us;
-            let (latest, next) = self.intervals_around(now_us)?;
-            let left = Duration::from_micros(next.scheduled_us.saturating_sub(now_us));
-            let call = Call::new(&self.key, &self.period, &self.name, latest.scheduled_us);
-            if !self.position.should_try(&call, &read, latest, began_us) {
-                self.position.pass(now_us);
-                sleep_until(&self.lock.engine, clock::now() + left.min(MAX_SLEEP)).await;
-                continue;
+            self.healthy_at = clock::now();
+            let step = self.step().await;
+            self.warnings.log_due();
+            let earlier = self.outage.take();
+            let error = match step {
+                Ok(None) => continue,
+                Ok(Some(run)) => {
+                    self.cause = Cause::Overrun;
+                    return Ok(run);
+                }
+                Err(error) => error,
+            };
+            self.cause = Cause::Failures;
+            if !is_outage(&error) {
+                return Err(error);
             }
-            let mut budget = WaitBudget::begin(Wait::Within(left));
-            let found = Box::pin(self.lock.settle(call, read, &mut budget)).await;
-            // After any other error, the scheduled time stays open for the next call.
-            if let Ok(_)
-            | Err(AcquireError::OtherCalendar { .. } | AcquireError::OtherInterval { .. }) =
-                found
-            {
-                self.position.pass(now_us);
+            let outage = self.outage.insert(Outage::continued(earlier, self.healthy_at));
+            if outage.take_report() {
+                return Err(error);
             }
-            if let Once::Due(run) = found? {
-                return Ok(run);
+            outage.pause(&self.lock.engine).await;
+        }
+    }
+
+    /// Reads the job's record, and then tries to run the latest scheduled time, or sleeps.
+    async fn step(&mut self) -> Result<Option<PeriodRun>, AcquireError> {
+        let (read, began_us) = self.read().await?;
+        let now_us = read.wall_us;
+        let (latest, next) = self.intervals_around(now_us)?;
+        let left = Duration::from_micros(next.scheduled_us.saturating_sub(now_us));
+        let mut call = Call::new(&self.key, &self.period, &self.name, latest.scheduled_us);
+        call.max_outage = Some(REPORT_INTERVAL);
+        call.withdrawal.clone_from(&self.withdrawal);
+        let should_try = self.position.should_try(&call, &read, latest, began_us);
+
+        let cause = mem::replace(&mut self.cause, Cause::Absence);
+        if let Some((first, last)) = self.position.skip_to(latest, &self.period) {
+            let is_its_run = |run: &JobRecord| run.period == first.number && run.attempt > 0;
+            if first.number != last.number || !call.last_of(&read).is_some_and(is_its_run) {
+                self.warnings.missed(cause, first.scheduled_us, last.scheduled_us);
             }
         }
+
+        if !should_try {
+            self.position.pass(now_us);
+            self.outage = None;
+            let end = clock::now() + left.min(MAX_SLEEP);
+            if let Some(run) = self.find_unfinished(&call, &read).await {
+                self.warnings.unfinished(&run, &self.period);
+            }
+            sleep_until(&self.lock.engine, end).await;
+            return Ok(None);
+        }
+
+        let mut budget = WaitBudget::begin(Wait::Within(left));
+        let found = Box::pin(self.lock.settle(&mut call, read, &mut budget)).await;
+        let Call { withdrawal, answered, seen, .. } = call;
+        self.withdrawal = withdrawal;
+        self.healthy_at = self.healthy_at.max(answered);
+        let is_settled = match &found {
+            Ok(found) => self.explain(found, &seen, latest, next),
+            Err(AcquireError::OtherCalendar { .. } | AcquireError::OtherInterval { .. }) => true,
+            // The scheduled time stays open for the next step.
+            Err(_) => false,
+        };
+        if is_settled {
+            self.position.pass(now_us);
+        }
+        let Once::Due(run) = found? else { return Ok(None) };
+        Ok(Some(run))
+    }
+
+    /// Logs the warnings that follow from a try for the time `tried`. Returns false if the try has
+    /// not shown what became of that time, which the next step then reports as passed.
+    fn explain(&mut self, found: &Once, seen: &Seen, tried: Interval, next: Interval) -> bool {
+        // Both results are decided under the lock, so a run without a result has lost that lock.
+        let has_no_retry = match found {
+            Once::Failed(_) => true,
+            Once::Due(_) => seen.is_unbegun,
+            Once::Done(_) | Once::Running(_) => false,
+        };
+        if has_no_retry
+            && let Some(run) = &seen.last
+            && run.state == JobState::Started
+        {
+            self.warnings.unfinished(run, &self.period);
+        }
+        match found {
+            Once::Due(_) => true,
+            Once::Running(None) => false,
+            Once::Running(Some(holder)) if seen.is_unbegun => {
+                let cause = Cause::Held(holder.clone());
+                self.warnings.missed(cause, tried.scheduled_us, tried.scheduled_us);
+                true
+            }
+            // The record has only the last run, so one of the next time hides that of this time.
+            _ => {
+                let is_later = seen.last.as_ref().is_some_and(|run| run.period >= next.number);
+                !is_later || seen.wall_us < next.scheduled_us
+            }
+        }
+    }
+
+    /// Returns the last run if it has neither a result, a retry nor the lock, and is not reported
+    /// yet. This only inspects the lock: a waiter would repeat the job if the record were lost.
+    async fn find_unfinished(&self, call: &Call<'_>, read: &RecordRead) -> Option<JobRecord> {
+        let run = call.last_of(read).filter(|run| run.state == JobState::Started)?;
+        let has_no_retry = matches!(call.decide(read), Ok(Break(Once::Failed(_))));
+        if !has_no_retry || self.warnings.has_reported(run) {
+            return None;
+        }
+        // Ignore errors here, since the next step checks again, and reports its own.
+        if Box::pin(self.lock.inspect()).await.ok()?.held.is_some() {
+            return None;
+        }
+        // The run may have ended between the first read and the inspection.
+        let again = self.lock.read_record(&self.name, None).await.ok()?;
+        again.record.filter(|again| again == run)
     }
 
     /// Reads the job's record. Also returns when the first wait began, by the servers' clocks.
     async fn read(&mut self) -> Result<(RecordRead, u64), AcquireError> {
         let now = clock::now();
         let waited = now.since(*self.began.get_or_insert(now));
-        let mut budget = WaitBudget::begin(Wait::Within(ERROR_INTERVAL));
-        let (read, asked_us) = self.lock.read_patiently(&self.name, &mut budget).await?;
-        Ok((read, asked_us.saturating_sub(micros(waited))))
+        let read = self.lock.read_for_run(&self.name, None).await?;
+        let began_us = read.wall_us.saturating_sub(micros(waited));
+        Ok((read, began_us))
     }
 
     fn intervals_around(&self, wall_us: u64) -> Result<(Interval, Interval), AcquireError> {
@@ -226,7 +348,3 @@ impl ScheduledRuns {
 /// The longest sleep before the servers' time is read again, so that a change of their clocks is
 /// noticed.
 const MAX_SLEEP: Duration = Duration::from_secs(60);
-
-/// The time between two errors that a loop reports. A restart of a server is over sooner, and so
-/// causes none.
-const ERROR_INTERVAL: Duration = Duration::from_secs(10);
