@@ -7,7 +7,10 @@
 
 #[cfg(feature = "metrics")]
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::{
+    panic::{AssertUnwindSafe, catch_unwind},
+    time::Duration,
+};
 
 use tenure_core::{FencingToken, Holder, LockKey, LossReason, Shown};
 
@@ -30,14 +33,27 @@ pub fn set_metrics_enabled(is_enabled: bool) {
     METRICS_ENABLED.store(is_enabled, Ordering::Relaxed);
 }
 
+/// Calls the user's subscriber or recorder, and ignores its panic, which the panic hook has shown.
+/// On the engine's thread, it would otherwise end every lease and every job's loop.
+fn call_hook(hook: impl FnOnce()) {
+    _ = catch_unwind(AssertUnwindSafe(hook));
+}
+
+/// Logs an event with this macro of `tracing`.
+macro_rules! log {
+    ($level:ident, $($event:tt)+) => {
+        call_hook(|| tracing::$level!($($event)+))
+    };
+}
+
 /// Reports a metric to both supported versions of the `metrics` crate. Every version has a recorder
 /// of its own, and an exporter listens to only one.
 macro_rules! report {
     ($($call:tt)+) => {
         #[cfg(feature = "metrics")]
         if METRICS_ENABLED.load(Ordering::Relaxed) {
-            metrics::$($call)+;
-            metrics_024::$($call)+;
+            call_hook(|| metrics::$($call)+);
+            call_hook(|| metrics_024::$($call)+);
         }
     };
 }
@@ -78,13 +94,13 @@ pub(crate) fn acquired(
     waited: Duration,
 ) {
     let fencing_token = fencing_token.get();
-    tracing::debug!(%key, class = %shown(class), fencing_token, ?waited, "acquired");
+    log!(debug, %key, class = %shown(class), fencing_token, ?waited, "acquired");
     count!("tenure_acquired_total", class);
     measure!("tenure_wait_seconds", class, waited);
 }
 
 pub(crate) fn contended(key: &LockKey, class: &Class, holder: &Holder) {
-    tracing::debug!(%key, class = %shown(class), %holder, "held by another client");
+    log!(debug, %key, class = %shown(class), %holder, "held by another client");
     count!("tenure_contended_total", class);
 }
 
@@ -106,7 +122,7 @@ pub(crate) fn refused(class: &Class, reason: ErrorKind) {
 /// Logs that another client holds the lock without a TTL. It is a warning, since such a key may
 /// never expire.
 pub(crate) fn held_without_end(key: &LockKey, class: &Class, holder: &Holder) {
-    tracing::warn!(%key, class = %shown(class), %holder, "held by another client, without a TTL");
+    log!(warn, %key, class = %shown(class), %holder, "held by another client, without a TTL");
 }
 
 /// Logs and counts an attempt for which a server could not say whether the lock is free.
@@ -115,9 +131,9 @@ pub(crate) fn indeterminate(key: &LockKey, class: &Class, error: &NodeError, is_
     let what = "a server could not determine whether the lock is free";
     if is_repeated || error.is_ineligible() {
         // Log at debug level, since a warning about this node was logged already.
-        tracing::debug!(%key, class = %shown(class), %error, "{what}");
+        log!(debug, %key, class = %shown(class), %error, "{what}");
     } else {
-        tracing::warn!(%key, class = %shown(class), %error, "{what}");
+        log!(warn, %key, class = %shown(class), %error, "{what}");
     }
     count!("tenure_indeterminate_total", class);
 }
@@ -127,69 +143,69 @@ pub(crate) fn indeterminate(key: &LockKey, class: &Class, error: &NodeError, is_
 pub(crate) fn renewal_failed(key: &LockKey, class: &Class, error: &NodeError, is_repeated: bool) {
     let what = "a renewal was not answered";
     if is_repeated {
-        tracing::debug!(%key, class = %shown(class), %error, "{what}");
+        log!(debug, %key, class = %shown(class), %error, "{what}");
     } else {
-        tracing::warn!(%key, class = %shown(class), %error, "{what}");
+        log!(warn, %key, class = %shown(class), %error, "{what}");
     }
     count!("tenure_renewal_failed_total", class);
 }
 
 pub(crate) fn lost(key: &LockKey, class: &Class, reason: &LossReason) {
-    tracing::error!(%key, class = %shown(class), %reason, "lost");
+    log!(error, %key, class = %shown(class), %reason, "lost");
     count!("tenure_lost_total", class);
 }
 
 pub(crate) fn held_again(key: &LockKey, class: &Class) {
     let what = "held again: the lease had expired locally, but not on the servers";
-    tracing::warn!(%key, class = %shown(class), "{what}");
+    log!(warn, %key, class = %shown(class), "{what}");
     count!("tenure_held_again_total", class);
 }
 
 pub(crate) fn released(key: &LockKey, class: &Class, fencing_token: FencingToken, held: Duration) {
     let fencing_token = fencing_token.get();
-    tracing::debug!(%key, class = %shown(class), fencing_token, ?held, "released");
+    log!(debug, %key, class = %shown(class), fencing_token, ?held, "released");
     count!("tenure_released_total", class);
     measure!("tenure_hold_seconds", class, held);
 }
 
 pub(crate) fn release_unconfirmed(key: &LockKey, error: &NodeError) {
-    tracing::warn!(%key, %error, "a release was not answered; it is repeated");
+    log!(warn, %key, %error, "a release was not answered; it is repeated");
 }
 
 /// Warns that a call for a job was skipped although no scheduled time is near, which suggests a
 /// wrong time zone.
 pub(crate) fn off_schedule(key: &LockKey) {
-    tracing::warn!(%key, "a skipped call is far from every scheduled time; check the time zone");
+    log!(warn, %key, "a skipped call is far from every scheduled time; check the time zone");
 }
 
 /// Warns that a job is skipped for `due_again_in`, since its last run lies over a period ahead.
 pub(crate) fn clock_set_back(key: &LockKey, due_again_in: Duration) {
     let what = "the job last ran in the future, so the server's clock was set back";
-    tracing::warn!(%key, ?due_again_in, "{what}");
+    log!(warn, %key, ?due_again_in, "{what}");
 }
 
 /// Warns that a run replaces the schedule `was`, which its call has not named as a former one.
 pub(crate) fn schedule_changed(key: &LockKey, was: &str) {
     let what = "the job's schedule has changed; give all its hosts the same one";
-    tracing::warn!(%key, was = %Shown::new(was), "{what}");
+    log!(warn, %key, was = %Shown::new(was), "{what}");
 }
 
 /// Warns that no instance had a run for these scheduled times, in Unix microseconds.
 pub(crate) fn job_held(key: &LockKey, first_us: u64, last_us: u64, holder: &Holder) {
     let what = "a scheduled time had no run, since the job's lock was held";
-    tracing::warn!(%key, first = %time(first_us), last = %time(last_us), %holder, "{what}");
+    log!(warn, %key, first = %time(first_us), last = %time(last_us), %holder, "{what}");
 }
 
 /// Warns that a loop has not run these scheduled times. Another instance may have.
 pub(crate) fn job_passed(key: &LockKey, first_us: u64, last_us: u64, cause: &str) {
     let what = "a scheduled time passed without a run on this instance";
-    tracing::warn!(%key, first = %time(first_us), last = %time(last_us), cause, "{what}");
+    log!(warn, %key, first = %time(first_us), last = %time(last_us), cause, "{what}");
 }
 
 /// Warns that a run has lost its lock without a result, as when its process is killed.
 pub(crate) fn job_unfinished(key: &LockKey, scheduled_us: u64, attempt: u32, holder: &Holder) {
     let what = "the job's last attempt did not finish, and no retry is left";
-    tracing::warn!(%key, scheduled = %time(scheduled_us), attempt, %holder, "{what}");
+    log!(warn, %key, scheduled = %time(scheduled_us), attempt, %holder, "{what}");
 }
 
 /// Shows a scheduled time in RFC 3339. Without the feature `cron`, which brings the library for
@@ -205,7 +221,7 @@ fn time(unix_us: u64) -> String {
 
 /// A warning about an address that works, but is not safe.
 pub(crate) fn unwise_address(warning: &str) {
-    tracing::warn!(warning, "unsafe address");
+    log!(warn, warning, "unsafe address");
 }
 
 /// A warning about a node, logged once each time the condition begins.
@@ -240,7 +256,8 @@ pub(crate) enum NodeWarning {
 pub(crate) fn node_warning(node: &str, warning: NodeWarning, error_text: &str) {
     macro_rules! warn {
         ($kind:literal, $message:literal) => {{
-            tracing::warn!(
+            log!(
+                warn,
                 name: concat!("tenure.node.", $kind),
                 node,
                 words = error_text,
@@ -282,7 +299,7 @@ pub(crate) fn node_warning(node: &str, warning: NodeWarning, error_text: &str) {
 /// notifications.
 pub(crate) fn level(node: &str, level: Level) {
     let words = level.lost().unwrap_or_default();
-    tracing::warn!(name: "tenure.node.level", node, %level, words, "the server is below level A");
+    log!(warn, name: "tenure.node.level", node, %level, words, "the server is below level A");
 }
 
 /// Logs that there is no connection to a server. Only the first failure is a warning, since an
@@ -291,30 +308,30 @@ pub(crate) fn node_lost(error: &NodeError, is_first: bool) {
     let cause = std::error::Error::source(error).map(tracing::field::display);
     let node = error.node();
     if is_first {
-        tracing::warn!(node, %error, cause, "the connection to the server ended");
+        log!(warn, node, %error, cause, "the connection to the server ended");
     } else {
-        tracing::debug!(node, %error, cause, "still no connection to the server");
+        log!(debug, node, %error, cause, "still no connection to the server");
     }
 }
 
 /// Logs that a primary no longer serves any locks: after a failover, or when it has given away its
 /// last slot.
 pub(crate) fn primary_replaced(node: &str, primary: &str) {
-    tracing::info!(node, primary, "a primary has no locks any longer");
+    log!(info, node, primary, "a primary has no locks any longer");
 }
 
 /// Warns that the login could not be renewed. An open connection keeps its login, and a new one
 /// tries the last credentials.
 pub(crate) fn login_not_renewed(error: &NodeError) {
     let cause = std::error::Error::source(error).map(tracing::field::display);
-    tracing::warn!(node = error.node(), %error, cause, "the login was not renewed");
+    log!(warn, node = error.node(), %error, cause, "the login was not renewed");
 }
 
 /// Warns that the certificates could not be reloaded. New connections use the certificates that
 /// were read last.
 #[cfg(feature = "tls")]
 pub(crate) fn certificates_not_renewed(node: &str, cause: &str) {
-    tracing::warn!(node, cause, "the certificates were not renewed");
+    log!(warn, node, cause, "the certificates were not renewed");
 }
 
 #[cfg(test)]

@@ -25,5 +25,6 @@ pub(crate) const PROGRAMS: &[(&str, fn())] = &[
     ("spans", spans::print_spans),
     ("drop beside a static", exit::drop_beside_a_static),
     ("fork", fork::parent),
+    ("panic in a subscriber", panic::panic_in_a_subscriber),
     ("panic in the engine", panic::panic_in_the_engine),
 ];
