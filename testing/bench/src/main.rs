@@ -4,8 +4,8 @@
 //! cargo xtask bench features [--features NAME,…] [--interfaces NAME,…] [--sizes N,…] [--millis N] [--no-rivals]
 //! cargo xtask bench instructions [--quick] [--rows NAME,NAME,…] [--release PATH | --before PATH]
 //! cargo xtask bench list [--keys N] [--locks N]
-//! cargo xtask bench peers [--quick] [--rows NAME,NAME,…] [--rounds N] [PEER…]
-//! cargo xtask bench peers --rows NAME,NAME,… [--rounds N] --merge
+//! cargo xtask bench peers [--quick] [--rows NAME,NAME,…] [--rounds N] [--rush N] [PEER…]
+//! cargo xtask bench peers --rows NAME,NAME,… [--rounds N] [--rush N] --merge
 //! cargo xtask bench peers --documents
 //! cargo xtask bench startup [--rounds N] [--tenure PATH]
 //! cargo xtask bench store [--hand-overs N]

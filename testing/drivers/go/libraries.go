@@ -5,6 +5,8 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"math"
+	mathrand "math/rand/v2"
 	"strings"
 	"time"
 
@@ -29,7 +31,7 @@ func library(name string, options redis.UniversalOptions, ttl time.Duration) (fu
 	switch name {
 	case "go-zero":
 		return goZeroLocks(servers[0], ttl)
-	case "go-redis", tunedName:
+	case "go-redis", tunedName, handTunedName:
 		return func(key string) lock { return &byHand{client: clients[0], key: key, ttl: ttl} }, nil
 	case "watchdog":
 		return func(key string) lock {
@@ -164,6 +166,21 @@ func (l redSync) acquire() error {
 		}
 	}
 }
+
+// By default it gives up after 32 tries, 50 to 250 ms apart. With another interval it tries for the whole wait.
+func (l redSync) acquireWithin(wait, retry time.Duration) (bool, error) {
+	if retry > 0 {
+		redsync.WithTries(math.MaxInt).Apply(l.Mutex)
+		redsync.WithRetryDelayFunc(func(int) time.Duration { return mathrand.N(retry) }).Apply(l.Mutex)
+	}
+	waiting, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	err := l.LockContext(waiting)
+	if err != nil && waiting.Err() != nil {
+		return false, nil
+	}
+	return unlessTaken(err)
+}
 func (l redSync) extend() (bool, error) {
 	_, err := l.Extend()
 	return unlessTaken(err)
@@ -232,20 +249,29 @@ func (l *rueidisLock) try() (held bool, err error) {
 	return unless(rueidislock.ErrNotLocked, err)
 }
 
+func (l *rueidisLock) acquire() error {
+	for {
+		if held, err := l.acquireWithin(time.Hour, 0); held || err != nil {
+			return err
+		}
+	}
+}
+
 // A waiter of this library can miss the release and wait forever, so it starts again each second.
 // A deadline would also end the hold.
-func (l *rueidisLock) acquire() (err error) {
-	for {
+func (l *rueidisLock) acquireWithin(wait, _ time.Duration) (held bool, err error) {
+	for deadline := time.Now().Add(wait); time.Now().Before(deadline); {
 		waiting, giveUp := context.WithCancel(ctx)
-		timer := time.AfterFunc(time.Second, giveUp)
+		timer := time.AfterFunc(min(time.Second, time.Until(deadline)), giveUp)
 		l.held, l.cancel, err = l.locker.WithContext(waiting, l.name)
 		if timer.Stop() {
-			return err
+			return err == nil, err
 		}
 		if err == nil {
 			l.cancel()
 		}
 	}
+	return false, nil
 }
 
 // The library renews by itself, and cancels the context when the lock is lost.

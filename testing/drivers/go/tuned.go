@@ -2,14 +2,17 @@ package main
 
 import (
 	"errors"
-	"slices"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
 	"interop/turns"
 )
 
-const tunedName = "go-redis-tuned"
+const (
+	tunedName     = "go-redis-tuned"
+	handTunedName = "hand-tuned"
+)
 
 // The plain lock with three round trips for a sale: the lock, both reads, and the writes with the release.
 type tuned struct {
@@ -26,24 +29,9 @@ func (l *tuned) Deduct(shop turns.Shop, orderID string) error {
 }
 
 func (l *tuned) deductAll(shop turns.Shop, orderIDs []string) error {
-	reads := l.data.Pipeline()
-	var areSold []*redis.BoolCmd
-	for _, orderID := range orderIDs {
-		areSold = append(areSold, reads.SIsMember(ctx, shop.Orders, orderID))
-	}
-	stock := reads.Get(ctx, shop.Stock)
-	if _, err := reads.Exec(ctx); err != nil {
-		return err
-	}
-	if slices.ContainsFunc(areSold, (*redis.BoolCmd).Val) {
-		return turns.ErrNotNew
-	}
-	left, err := stock.Int()
+	left, err := l.readAndWork(shop, orderIDs)
 	if err != nil {
 		return err
-	}
-	if left < len(orderIDs) {
-		return turns.ErrSoldOut
 	}
 	writes := l.queueSale(shop, orderIDs, left)
 	// Ahead of WAIT, the release shares the writes' fsync, and the next holder need not wait for the replicas.
@@ -61,4 +49,30 @@ func (l *tuned) Release() error {
 		return errors.New("lost the lock")
 	}
 	return nil
+}
+
+// The tuned lock behind a queue in the process, so that only one of its callers polls.
+type handTuned struct {
+	*tuned
+	// Has room for one caller. All locks of a key share it.
+	queue chan struct{}
+}
+
+func (l handTuned) AcquireWithin(wait, retry time.Duration) (bool, error) {
+	deadline := time.Now().Add(wait)
+	select {
+	case l.queue <- struct{}{}:
+	case <-time.After(wait):
+		return false, nil
+	}
+	isHeld, err := l.tuned.AcquireWithin(time.Until(deadline), retry)
+	if !isHeld {
+		<-l.queue
+	}
+	return isHeld, err
+}
+
+func (l handTuned) Release() error {
+	defer func() { <-l.queue }()
+	return l.tuned.Release()
 }

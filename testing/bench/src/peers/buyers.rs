@@ -8,7 +8,6 @@ use tenure_system::Program;
 use tenure_testkit::Rng;
 
 use super::callers::Callers;
-use super::row::Rate;
 use super::sale::{Costs, check_stock, new_item};
 use super::stage::Stage;
 use crate::Trouble;
@@ -17,7 +16,7 @@ use crate::figures::{millis, number, quantile};
 /// Returns the figures of one round, in the order of the row's measures. The number of the round
 /// seeds the arrivals, so all sides get the same.
 pub(super) fn measure(
-    rate: Rate,
+    per_second: u32,
     round: u64,
     callers: Callers,
     programs: &mut [Program],
@@ -26,20 +25,10 @@ pub(super) fn measure(
 ) -> Result<Vec<f64>, Trouble> {
     let key = new_item(stage.only()?);
     let measured = callers.warm_up..callers.warm_up + time;
-    let rate_of_each = f64::from(rate.per_second()) / number(programs.len())?;
-    let mut rng = Rng::new(round);
-    let mut schedules = Vec::new();
-    for program in programs.iter_mut() {
-        let arrivals = poisson_arrivals(&mut rng, rate_of_each, measured.end)?;
-        program.order(&callers.order_for_buyers(&key, &arrivals))?;
-        schedules.push(arrivals);
-    }
+    let schedules = schedules(per_second, round, programs.len(), measured.end)?;
+    send(callers, programs, &key, &schedules)?;
     let costs = Costs::during(stage, &[], callers.warm_up, time)?;
-    let mut calls = Vec::new();
-    for (program, arrivals) in programs.iter().zip(&schedules) {
-        let (_, answer) = program.answer()?;
-        calls.extend(read_calls(&answer, arrivals)?);
-    }
+    let calls: Vec<Call> = receive(programs, &schedules)?.into_iter().flatten().collect();
     let mut tally = Tally::of(&calls, &measured);
     check_stock(stage.only()?, slice::from_ref(&key), tally.all_sales)?;
     // The orders of a rush would make the server larger for each later side.
@@ -57,6 +46,39 @@ pub(super) fn measure(
         f64::from(costs.requests) / sales,
         millis(costs.cpu) / sales,
     ])
+}
+
+/// The arrivals before `end` at each program.
+pub(super) fn schedules(
+    per_second: u32,
+    seed: u64,
+    programs: usize,
+    end: Duration,
+) -> Result<Vec<Vec<Duration>>, Trouble> {
+    let rate_of_each = f64::from(per_second) / number(programs)?;
+    let mut rng = Rng::new(seed);
+    (0..programs).map(|_| poisson_arrivals(&mut rng, rate_of_each, end)).collect()
+}
+
+/// Gives each program its buyers. The orders are formatted first, so that all start together.
+pub(super) fn send(
+    callers: Callers,
+    programs: &mut [Program],
+    key: &str,
+    schedules: &[Vec<Duration>],
+) -> Result<(), Trouble> {
+    let orders = schedules.iter().map(|arrivals| callers.order_for_buyers(key, arrivals));
+    let orders: Vec<String> = orders.collect();
+    programs.iter_mut().zip(&orders).try_for_each(|(program, order)| program.order(order))
+}
+
+/// Waits for the calls of each program.
+pub(super) fn receive(
+    programs: &[Program],
+    schedules: &[Vec<Duration>],
+) -> Result<Vec<Vec<Call>>, Trouble> {
+    let pairs = programs.iter().zip(schedules);
+    pairs.map(|(program, arrivals)| read_calls(&program.answer()?.1, arrivals)).collect()
 }
 
 /// Times before `end`, with exponentially distributed gaps.
@@ -79,16 +101,16 @@ fn poisson_arrivals(
 }
 
 #[derive(Debug)]
-struct Call {
+pub(super) struct Call {
     /// As planned, from the start of the round.
     arrival: Duration,
     /// From the arrival to the answer.
-    time: Duration,
-    outcome: Outcome,
+    pub(super) time: Duration,
+    pub(super) outcome: Outcome,
 }
 
-#[derive(Debug)]
-enum Outcome {
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Outcome {
     Sold,
     Timeout,
     Unknown,

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tenure_system::Program;
 
-use super::row::{BenchRow, Demand, HOT_PROCESSES, Processes, RUSH, Rate};
+use super::row::{BenchRow, Demand, HOT_PROCESSES, Processes, RUSH, Rate, ShopLoad};
 use crate::Trouble;
 
 #[derive(Clone, Copy, Debug)]
@@ -14,7 +14,7 @@ pub(super) struct Callers {
     /// The connections in each pool of a plain lock; `None` for its client's default.
     pub(super) pool_size: Option<u32>,
     wait_ms: u32,
-    /// The longest pause of a plain lock between two tries.
+    /// The longest pause of a plain lock between two tries. Zero leaves it to a library.
     retry_ms: u32,
     /// The start of each round, which is not measured. In a `sale`, the callers arrive during its
     /// first half.
@@ -26,6 +26,7 @@ pub(super) struct Callers {
 enum Work {
     Hold { millis: u32 },
     Sell { replicas: u8 },
+    SlowSell { millis: u32 },
     Batch { replicas: u8 },
     LargeBatch { replicas: u8 },
 }
@@ -76,6 +77,7 @@ impl Callers {
                 pool_size: Some(64),
                 ..Self::of(BenchRow::Sale(Demand::Workers, storage))?
             }),
+            BenchRow::Shop(load) => Some(Self::in_shop(load)),
             BenchRow::SlowServer => Some(Self {
                 processes: 60,
                 per_process: 1,
@@ -86,6 +88,21 @@ impl Callers {
                 work: Work::Hold { millis: 20 },
             }),
             _ => None,
+        }
+    }
+
+    fn in_shop(load: ShopLoad) -> Self {
+        let has_work = !matches!(load, ShopLoad::NoWork | ShopLoad::ManyItems);
+        Self {
+            processes: HOT_PROCESSES,
+            per_process: if load == ShopLoad::ManyItems { 16 } else { 8 },
+            pool_size: None,
+            // Longer than the 3.5 s that a burst takes without idle time.
+            wait_ms: 5_000,
+            retry_ms: 0,
+            warm_up: Duration::from_millis(500),
+            // As long as a few queries to a database.
+            work: Work::SlowSell { millis: if has_work { 5 } else { 0 } },
         }
     }
 
@@ -105,7 +122,7 @@ impl Callers {
     /// How many must acknowledge a sale.
     pub(super) fn replicas(self) -> u8 {
         match self.work {
-            Work::Hold { .. } => 0,
+            Work::Hold { .. } | Work::SlowSell { .. } => 0,
             Work::Sell { replicas } | Work::Batch { replicas } | Work::LargeBatch { replicas } => {
                 replicas
             }
@@ -139,6 +156,7 @@ impl Callers {
         match self.work {
             Work::Hold { millis } => format!("hold {millis}"),
             Work::Sell { replicas } => format!("sell {replicas}"),
+            Work::SlowSell { millis } => format!("slow-sell {millis}"),
             Work::Batch { replicas } => format!("batch {replicas}"),
             Work::LargeBatch { replicas } => format!("large-batch {replicas}"),
         }

@@ -1,6 +1,6 @@
 //! What the command line asks to measure.
 
-use std::num::NonZeroUsize;
+use std::num::{NonZeroU32, NonZeroUsize};
 
 use super::row::BenchRow;
 use crate::Trouble;
@@ -12,6 +12,8 @@ pub(super) struct Choice {
     pub(super) is_merged: bool,
     /// `None` for each row's usual number.
     pub(super) rounds: Option<NonZeroUsize>,
+    /// The buyers of the rush, for a host that cannot bear the usual number.
+    pub(super) rush_per_s: Option<NonZeroU32>,
     /// `None` without `--rows`.
     pub(super) rows: Option<Vec<BenchRow>>,
     /// The names of peers; none for all.
@@ -19,7 +21,7 @@ pub(super) struct Choice {
 }
 
 impl Choice {
-    /// Reads `[--quick] [--rows NAME,NAME] [--rounds N] [--merge] [PEER…]`, in any order.
+    /// Reads `[--quick] [--rows NAME,NAME] [--rounds N] [--rush N] [--merge] [PEER…]`, in any order.
     pub(super) fn read(words: &[String]) -> Result<Self, Trouble> {
         let mut choice = Self::default();
         let mut words = words.iter();
@@ -30,6 +32,10 @@ impl Choice {
                 "--rounds" => {
                     let rounds = words.next().and_then(|word| word.parse().ok());
                     choice.rounds = Some(rounds.ok_or("--rounds needs a number from 1")?);
+                }
+                "--rush" => {
+                    let rate = words.next().and_then(|word| word.parse().ok());
+                    choice.rush_per_s = Some(rate.ok_or("--rush needs a number from 1")?);
                 }
                 "--rows" => {
                     let names = words.next().ok_or("--rows needs a value")?.split(',');
@@ -70,6 +76,12 @@ mod tests {
         for line in ["--rounds", "--rounds 0", "--rounds few"] {
             assert!(read(line).unwrap_err().to_string().starts_with("--rounds needs"), "{line}");
         }
+    }
+
+    #[test]
+    fn the_rate_of_the_rush_is_a_positive_number() {
+        assert_eq!(read("--rush 90000").unwrap().rush_per_s, NonZeroU32::new(90_000));
+        assert!(read("--rush 0").unwrap_err().to_string().starts_with("--rush needs"));
     }
 
     #[test]

@@ -9,6 +9,7 @@ use super::counts::Counts;
 use super::language::{Bilingual, Language};
 use super::record::Record;
 use super::row::BenchRow;
+use super::shop_table::{for_performance, for_readme};
 use super::summary::{price, summary};
 use super::table::table;
 use crate::Trouble;
@@ -98,6 +99,11 @@ fn part(name: &str, record: &Record, language: Language) -> Result<String, Troub
         "versions" => return Ok(versions(record)),
         "price" => return price(record),
         "instructions" => return Ok(recorded_counts()?.table()),
+        "shop" => return for_performance(record, language),
+        "shop-summary" => {
+            let performance = fs::read_to_string(workspace_dir().join(PERFORMANCE))?;
+            return for_readme(record, &performance, language);
+        }
         "summary" => {
             let performance = fs::read_to_string(workspace_dir().join(PERFORMANCE))?;
             return summary(record, &performance, language);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::row::{BenchRow, Demand, RUSH};
+use super::row::{BenchRow, Demand, RUSH, Rate, ShopLoad};
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Extent {
@@ -17,6 +17,8 @@ pub(super) struct Extent {
     pub(super) leases: u32,
     /// The number of readers that hold one lock.
     pub(super) readers: u32,
+    /// The buyers who arrive in the rush.
+    pub(super) rush_per_s: u32,
 }
 
 impl Extent {
@@ -41,6 +43,13 @@ impl Extent {
             BenchRow::Sale(Demand::Buyers(_), _) => (3, 3_000),
             // Each round first takes seconds to build up the overload.
             BenchRow::Sale(Demand::Crowd, _) => (3, 2_000),
+            // A p99 needs hundreds of calls.
+            BenchRow::Shop(ShopLoad::Buyers) => (3, 10_000),
+            BenchRow::Shop(ShopLoad::Workers | ShopLoad::NoWork) => (3, 3_000),
+            BenchRow::Shop(ShopLoad::ManyItems) => (5, 1_000),
+            BenchRow::Shop(ShopLoad::Burst) => (3, 0),
+            // Whether the replica is left with a held lock is chance.
+            BenchRow::Shop(ShopLoad::Failover) => (5, 0),
             // Few holds happen, and clients pause for seconds.
             BenchRow::SlowServer => (3, 6_000),
             // A whole TTL, in which every lease is renewed several times.
@@ -60,6 +69,7 @@ impl Extent {
             jit_warm_up: Duration::from_secs(2),
             leases: 10_000,
             readers: 5_000,
+            rush_per_s: Rate::Rush.per_second(),
         }
     }
 
@@ -71,7 +81,7 @@ impl Extent {
             BenchRow::CycleFar | BenchRow::CycleApart | BenchRow::FiveServers => (9, 100),
             BenchRow::HotKeyFar | BenchRow::HotKey => (1, 1_000),
             BenchRow::Semaphore | BenchRow::ReadWrite => (1, 1_000),
-            BenchRow::Sale(..) => (1, 1_500),
+            BenchRow::Sale(..) | BenchRow::Shop(_) => (1, 1_500),
             BenchRow::SlowServer | BenchRow::Cluster => (1, 2_000),
             BenchRow::Readers => (1, 4_000),
             BenchRow::Leases => (1, 3_000),
@@ -85,6 +95,7 @@ impl Extent {
             jit_warm_up: Duration::from_millis(300),
             leases: 1_000,
             readers: 500,
+            rush_per_s: Rate::Rush.per_second(),
         }
     }
 }

@@ -12,11 +12,11 @@ use super::extent::Extent;
 use super::load::{Load, order_to_share};
 use super::readers;
 use super::record::RowRecord;
-use super::row::{BenchRow, Demand, HOT_PROCESSES, RUSH};
+use super::row::{BenchRow, Demand, HOT_PROCESSES, RUSH, ShopLoad};
 use super::sale;
+use super::shop;
 use super::side::{Side, batched, is_ours};
 use super::stage::{Stage, server_name};
-use super::variant::Variant;
 use crate::Trouble;
 use crate::figures::{median, millis, number, quantile};
 use crate::process::{resident_mib, scheduled_time};
@@ -78,6 +78,11 @@ impl Entrant {
     /// Starts the programs and warms them up.
     fn start(row: BenchRow, side: Side, stage: &Stage, extent: Extent) -> Result<Self, Trouble> {
         if let Some(callers) = Callers::of(row) {
+            // Each of its rounds has other servers, and so starts other programs.
+            if row == BenchRow::Shop(ShopLoad::Failover) {
+                let callers = Some(side.adjust(callers));
+                return Ok(Self { name: side.name(), side, callers, programs: Vec::new() });
+            }
             return Self::start_callers(side.name(), callers, side, stage, extent);
         }
         let count = match row {
@@ -109,14 +114,12 @@ impl Entrant {
 
     fn start_callers(
         name: &'static str,
-        mut callers: Callers,
+        callers: Callers,
         side: Side,
         stage: &Stage,
         extent: Extent,
     ) -> Result<Self, Trouble> {
-        if let Side::Variant(_, Variant { pause_ms: Some(pause_ms), .. }) = side {
-            callers = callers.with_pause(pause_ms);
-        }
+        let callers = side.adjust(callers);
         let port = stage.network.as_ref().ok_or("no proxy")?.port();
         let ttl = if callers.replicas() > 0 { FAILOVER_TTL } else { TTL };
         let mut programs = side.start_many(callers, port, ttl)?;
@@ -159,12 +162,21 @@ impl Entrant {
             BenchRow::HotKeyFar | BenchRow::HotKey => self.hot_key(row, stage, extent),
             BenchRow::Semaphore | BenchRow::ReadWrite => self.shares(row, stage, extent),
             BenchRow::Sale(Demand::Buyers(rate), _) => {
+                let rate = if row == RUSH { extent.rush_per_s } else { rate.per_second() };
                 buyers::measure(rate, round, callers?, &mut self.programs, stage, extent.time)
             }
-            BenchRow::Sale(Demand::ManyItems(_), _) => {
+            BenchRow::Shop(ShopLoad::Buyers) => {
+                let rate = shop::BUYERS_PER_S;
+                buyers::measure(rate, round, callers?, &mut self.programs, stage, extent.time)
+            }
+            BenchRow::Shop(ShopLoad::Burst) => shop::burst(callers?, &mut self.programs, stage),
+            BenchRow::Shop(ShopLoad::Failover) => shop::failover(self.side, callers?, TTL, round),
+            BenchRow::Sale(Demand::ManyItems(_), _) | BenchRow::Shop(ShopLoad::ManyItems) => {
                 sale::measure_many_items(callers?, &mut self.programs, stage, extent.time)
             }
-            BenchRow::Sale(..) => sale::measure(callers?, &mut self.programs, stage, extent.time),
+            BenchRow::Sale(..) | BenchRow::Shop(ShopLoad::Workers | ShopLoad::NoWork) => {
+                sale::measure(callers?, &mut self.programs, stage, extent.time)
+            }
             BenchRow::SlowServer => {
                 sale::measure_slowed(callers?, &mut self.programs, stage, extent.time)
             }

@@ -20,6 +20,8 @@ mod readers;
 mod record;
 mod row;
 mod sale;
+mod shop;
+mod shop_table;
 mod side;
 mod stage;
 mod storage;
@@ -45,7 +47,6 @@ use self::origin::Origin;
 use self::record::{Record, RowRecord};
 use self::row::BenchRow;
 use self::side::{BASELINE, Side, is_ours};
-use self::variant::{GO_REDIS, Variant};
 use crate::{BenchResult, Trouble};
 
 /// Measures the rows. A full run of all rows and libraries writes the file of figures, and the
@@ -55,13 +56,14 @@ pub(crate) fn run(words: &[String]) -> Result<BenchResult, Trouble> {
     if words == ["--documents"] {
         return documents::write_generated().map(|()| BenchResult::Pass);
     }
-    let Choice { is_quick, is_merged, rounds, rows, peers } = Choice::read(words)?;
+    let Choice { is_quick, is_merged, rounds, rush_per_s, rows, peers } = Choice::read(words)?;
     let mut peers = named(&peers)?;
     if !peers.iter().any(|peer| peer.name == BASELINE) {
         peers.extend(named(&[BASELINE.to_owned()])?);
     }
     let chosen = rows.as_deref().unwrap_or(&BenchRow::ALL);
-    peers.retain(|peer| chosen.iter().any(|row| Side::Peer(*peer).takes_part_in(*row)));
+    let has_row = |side: Side| chosen.iter().any(|row| side.takes_part_in(*row));
+    peers.retain(|peer| Side::all_of(*peer).any(has_row));
     let wanted = peers.len();
     if wanted > 0 {
         peers = built(peers)?;
@@ -71,7 +73,7 @@ pub(crate) fn run(words: &[String]) -> Result<BenchResult, Trouble> {
     }
     let is_baseline = |peer: &&_| Side::Peer(**peer).name() == BASELINE;
     let control = peers.iter().find(is_baseline).map(|peer| Side::Control(*peer));
-    let theirs = peers.iter().map(|peer| Side::Peer(*peer));
+    let theirs = peers.iter().flat_map(|peer| Side::all_of(*peer));
     let mut sides = vec![Side::Tenure, Side::OnCluster];
     if peers.iter().any(Peer::is_python) && chosen.iter().any(|row| row.is_for_python()) {
         install_python_package()?;
@@ -86,9 +88,6 @@ pub(crate) fn run(words: &[String]) -> Result<BenchResult, Trouble> {
         sides.push(Side::Package(OwnClient::Node));
     }
     sides.extend(theirs.chain(control));
-    if let Some(&go_redis) = peers.iter().find(|peer| peer.name == GO_REDIS) {
-        sides.extend(Variant::ALL.map(|variant| Side::Variant(go_redis, variant)));
-    }
     let earlier = Before::ALL.into_iter().filter(|before| before.command().is_some());
     sides.extend(earlier.map(Side::Before));
 
@@ -103,6 +102,9 @@ pub(crate) fn run(words: &[String]) -> Result<BenchResult, Trouble> {
         let mut extent = if is_quick { Extent::quick(row) } else { Extent::full(row) };
         if let Some(rounds) = rounds {
             extent.rounds = rounds.get();
+        }
+        if let Some(rush_per_s) = rush_per_s {
+            extent.rush_per_s = rush_per_s.get();
         }
         match measure_and_print(row, &sides, extent) {
             Ok(figures) => {

@@ -12,6 +12,8 @@ use crate::Trouble;
 pub(super) enum BenchRow {
     /// The whole sale: acquire, two reads, a commit and a release, on servers that sync each write.
     Sale(Demand, Storage),
+    /// A shop in Go beside the libraries that users choose, on a server that does not sync.
+    Shop(ShopLoad),
     /// Sixteen workers in four processes at one lock, with the round trip of a network.
     HotKeyFar,
     /// One task at a free lock, with that round trip. Server and network have their own processor.
@@ -46,6 +48,23 @@ pub(super) enum BenchRow {
     Readers,
     /// Tenure on one server and on three primaries, with the work of four other rows.
     Cluster,
+}
+
+/// The loads of the README's table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ShopLoad {
+    /// Buyers who arrive at random times, at half the lock's capacity.
+    Buyers,
+    /// Hundreds of buyers at the same moment.
+    Burst,
+    /// Workers who buy one item again and again.
+    Workers,
+    /// The same, with no work between a holder's reads and writes.
+    NoWork,
+    /// Workers at many items, without work.
+    ManyItems,
+    /// [`Self::Buyers`] while replication stalls, and the primary then dies.
+    Failover,
 }
 
 /// Who wants the lock of a sale.
@@ -87,7 +106,7 @@ impl Rate {
             Self::Half => 150,
             Self::FourFifths => 240,
             Self::OneAndAHalf => 450,
-            Self::Rush => 50_000,
+            Self::Rush => 150_000,
         }
     }
 }
@@ -159,9 +178,20 @@ impl BenchRow {
         Self::Cluster,
     ];
 
+    /// These are measured only by name, until the file of figures has them.
+    const SHOP: [Self; 6] = [
+        Self::Shop(ShopLoad::Buyers),
+        Self::Shop(ShopLoad::Burst),
+        Self::Shop(ShopLoad::Workers),
+        Self::Shop(ShopLoad::NoWork),
+        Self::Shop(ShopLoad::ManyItems),
+        Self::Shop(ShopLoad::Failover),
+    ];
+
     pub(super) fn named(name: &str) -> Result<Self, Trouble> {
-        let known = || Self::ALL.map(Self::name).join(", ");
-        let found = Self::ALL.into_iter().find(|row| row.name() == name);
+        let rows = || Self::ALL.into_iter().chain(Self::SHOP);
+        let known = || rows().map(Self::name).collect::<Vec<_>>().join(", ");
+        let found = rows().find(|row| row.name() == name);
         found.ok_or_else(|| format!("no row {name:?}; there are {}", known()).into())
     }
 
@@ -181,6 +211,12 @@ impl BenchRow {
             Self::Sale(Demand::Buyers(Rate::Rush), _) => "rush",
             Self::Sale(Demand::ManyItems(Processes::Four), _) => "many-items",
             Self::Sale(Demand::ManyItems(Processes::One), _) => "many-items-one-process",
+            Self::Shop(ShopLoad::Buyers) => "shop-buyers",
+            Self::Shop(ShopLoad::Burst) => "shop-burst",
+            Self::Shop(ShopLoad::Workers) => "shop-workers",
+            Self::Shop(ShopLoad::NoWork) => "shop-no-work",
+            Self::Shop(ShopLoad::ManyItems) => "shop-many-items",
+            Self::Shop(ShopLoad::Failover) => "shop-failover",
             Self::HotKeyFar => "hot-key-far",
             Self::CycleFar => "cycle-far",
             Self::PairsFar => "pairs-far",
@@ -211,9 +247,13 @@ impl BenchRow {
             Self::CycleFar | Self::CycleApart | Self::FiveServers => &[CYCLE],
             Self::HotKeyFar | Self::HotKey => &HOT_KEY,
             Self::Burst => &BURST,
-            Self::Sale(Demand::Buyers(_), _) => &BUYERS,
-            Self::Sale(Demand::ManyItems(_), _) => &SALE_OF_MANY_ITEMS,
-            Self::Sale(..) => &SALE,
+            Self::Sale(Demand::Buyers(_), _) | Self::Shop(ShopLoad::Buyers) => &BUYERS,
+            Self::Sale(Demand::ManyItems(_), _) | Self::Shop(ShopLoad::ManyItems) => {
+                &SALE_OF_MANY_ITEMS
+            }
+            Self::Sale(..) | Self::Shop(ShopLoad::Workers | ShopLoad::NoWork) => &SALE,
+            Self::Shop(ShopLoad::Burst) => &[REQUESTS, SERVED, TIMEOUTS, UNKNOWN],
+            Self::Shop(ShopLoad::Failover) => &[LOST_SALES, WRONG_STOCK, ALL_SALES, UNSERVED],
             Self::SlowServer => &[HOLDS, SERVER_PER_ROUND, UNKNOWN],
             Self::Leases => &[SERVER_LOAD, COMMANDS, LOST],
             Self::Semaphore | Self::ReadWrite => {
@@ -233,6 +273,7 @@ impl BenchRow {
             RUSH => ![UNKNOWN, REQUESTS, SERVER_PER_SALE].contains(measure),
             Self::Sale(Demand::Buyers(_), _) => *measure != UNKNOWN,
             Self::Sale(..) => !FAILED_CALLS.contains(measure),
+            Self::Shop(_) => ![UNKNOWN, FSYNCS].contains(measure),
             _ => true,
         }
     }
@@ -260,6 +301,7 @@ impl BenchRow {
     /// The packages run the library's engine, so most sales need only Rust and Go.
     fn is_for_engines_only(self) -> bool {
         matches!(self, Self::Sale(Demand::Crowd | Demand::Singles | Demand::Buyers(_), _))
+            || matches!(self, Self::Shop(_))
     }
 
     pub(super) fn has_buyers(self) -> bool {
@@ -270,6 +312,7 @@ impl BenchRow {
     pub(super) fn is_far(self) -> bool {
         matches!(self, Self::HotKeyFar | Self::CycleFar | Self::PairsFar | Self::Burst)
             || self.is_by_language()
+            || matches!(self, Self::Shop(load) if load != ShopLoad::Failover)
     }
 
     /// Whether it has our Python package.
@@ -280,7 +323,7 @@ impl BenchRow {
     /// Whether it has our Go client.
     pub(super) fn is_for_go(self) -> bool {
         self.is_far()
-            || matches!(self, Self::CycleApart | Self::Leases)
+            || matches!(self, Self::CycleApart | Self::Leases | Self::Shop(_))
             || matches!(self, Self::FiveServers | Self::FiveServersPairs)
     }
 
@@ -296,7 +339,7 @@ impl BenchRow {
     /// Whether the baseline runs twice, to show the measurement error. The calls of a polling
     /// lock take random times, so with buyers a control would not tell a busy host from chance.
     pub(super) fn has_control(self) -> bool {
-        (self.is_far() && !self.has_buyers())
+        (self.is_far() && !self.has_buyers() && !matches!(self, Self::Shop(_)))
             || matches!(self, Self::HotKey | Self::CycleApart)
             || matches!(self, Self::Pairs | Self::PairsRedis88 | Self::PairsRedis70)
     }
@@ -351,7 +394,7 @@ pub(super) const SALES: Measure =
 pub(super) const LONGEST_WAIT: Measure =
     only_in_table("wait_max_ms", Better::Low, Bilingual("longest wait, ms", "最长等待，ms"));
 
-const TIMEOUTS: Measure = only_in_table(
+pub(super) const TIMEOUTS: Measure = only_in_table(
     "timeouts_percent",
     Better::Low,
     Bilingual("timeouts, % of calls", "超时的调用，%"),
@@ -373,7 +416,7 @@ pub(super) const ALL_CPU_PER_SALE: Measure = only_in_table(
 const FSYNCS: Measure =
     only_in_table("fsyncs", Better::Low, Bilingual("fsyncs per sale", "每笔成交的 fsync 数"));
 
-const REQUESTS: Measure =
+pub(super) const REQUESTS: Measure =
     only_in_table("requests", Better::Low, Bilingual("requests per sale", "每笔成交的请求数"));
 
 const CALL_P50: Measure =
@@ -381,6 +424,25 @@ const CALL_P50: Measure =
 
 pub(super) const CALL_P99: Measure =
     only_in_table("call_p99_ms", Better::Low, Bilingual("call p99, ms", "调用耗时 p99，ms"));
+
+pub(super) const LOST_SALES: Measure = only_in_table(
+    "lost_sales",
+    Better::Low,
+    Bilingual("acknowledged sales that were lost", "已确认却丢失的成交数"),
+);
+
+const WRONG_STOCK: Measure = only_in_table(
+    "wrong_stock",
+    Better::Low,
+    Bilingual("stock and orders disagree by", "库存与订单的差额"),
+);
+
+const ALL_SALES: Measure =
+    only_in_table("sales", Better::High, Bilingual("acknowledged sales", "已确认的成交数"));
+
+/// Timeouts and unknown outcomes together.
+pub(super) const UNSERVED: Measure =
+    only_in_table("unserved", Better::Low, Bilingual("calls that failed", "失败的调用数"));
 
 const SALE: [Measure; 7] =
     [SALES, LONGEST_WAIT, TIMEOUTS, UNKNOWN, FSYNCS, REQUESTS, SERVER_PER_SALE];

@@ -4,7 +4,7 @@ use std::time::Duration;
 use std::{slice, thread};
 
 use tenure_system::{Program, new_key};
-use tenure_testkit::Server;
+use tenure_testkit::{Raw, Server};
 
 use super::callers::{Callers, Outcomes};
 use super::stage::Stage;
@@ -131,7 +131,7 @@ impl Costs {
         let before = Self::so_far(stage, clients)?;
         thread::sleep(time);
         let after = Self::so_far(stage, clients)?;
-        if after.fsyncs == before.fsyncs {
+        if stage.has_disk() && after.fsyncs == before.fsyncs {
             return Err(
                 "no fsync was counted: nothing was written, or not to the simulated disk".into()
             );
@@ -176,9 +176,7 @@ pub(super) fn check_stock(server: &Server, keys: &[String], reported: u32) -> Re
     let mut connection = server.raw();
     let mut all_orders = 0;
     for key in keys {
-        let left = connection.cmd(&["GET", &format!("{key}:stock")]);
-        let taken = STOCK - left.text().ok_or("the stock is gone")?.parse::<i64>()?;
-        let orders = connection.cmd(&["SCARD", &format!("{key}:orders")]).int();
+        let (taken, orders) = taken_and_ordered(&mut connection, key)?;
         if taken != orders {
             return Err(format!("the stock of {key} fell by {taken}, with {orders} orders").into());
         }
@@ -190,10 +188,17 @@ pub(super) fn check_stock(server: &Server, keys: &[String], reported: u32) -> Re
     Ok(())
 }
 
+/// How far the stock of an item has fallen, and the number of its orders.
+pub(super) fn taken_and_ordered(connection: &mut Raw, key: &str) -> Result<(i64, i64), Trouble> {
+    let left = connection.cmd(&["GET", &format!("{key}:stock")]);
+    let taken = STOCK - left.text().ok_or("the stock is gone")?.parse::<i64>()?;
+    Ok((taken, connection.cmd(&["SCARD", &format!("{key}:orders")]).int()))
+}
+
 const ITEMS: usize = 1_000;
 
 /// More than any round sells.
-const STOCK: i64 = 1_000_000;
+const STOCK: i64 = 100_000_000;
 
 /// Two scripts for each call would need more time than the server has.
 const SLOW_SCRIPT: Duration = Duration::from_millis(5);

@@ -1,8 +1,8 @@
 //! The sides: tenure, its packages for other languages, the other libraries, and one of them twice.
 
-use std::env;
 use std::process::Command;
 use std::time::Duration;
+use std::{env, iter};
 
 use tenure_system::{OURS, OwnClient, Peer, PeerKind, Program, new_key, python_of_peers};
 
@@ -10,7 +10,8 @@ use super::before::Before;
 use super::callers::Callers;
 use super::row::{BenchRow, Demand, RUSH};
 use super::variant::{
-    GO_REDIS, GO_REDIS_TUNED, GO_REDIS_TUNED_1MS, GO_REDIS_TUNED_10MS, Variant, library_of,
+    GO_REDIS, GO_REDIS_TUNED, GO_REDIS_TUNED_1MS, GO_REDIS_TUNED_10MS, HAND_TUNED, REDSYNC,
+    REDSYNC_10MS, Variant, library_of,
 };
 use crate::Trouble;
 
@@ -23,13 +24,20 @@ pub(super) enum Side {
     Package(OwnClient),
     Before(Before),
     Peer(Peer),
-    /// [`GO_REDIS`] with other settings.
+    /// A peer with other settings.
     Variant(Peer, Variant),
     /// [`BASELINE`] once more, to show the measurement error.
     Control(Peer),
 }
 
 impl Side {
+    /// A peer, and its variants.
+    pub(super) fn all_of(peer: Peer) -> impl Iterator<Item = Self> {
+        let variants = Variant::ALL.into_iter().filter(move |variant| variant.peer() == peer.name);
+        iter::once(Self::Peer(peer))
+            .chain(variants.map(move |variant| Self::Variant(peer, variant)))
+    }
+
     pub(super) fn name(self) -> &'static str {
         match self {
             Self::Tenure => TENURE,
@@ -54,6 +62,9 @@ impl Side {
     }
 
     pub(super) fn takes_part_in(self, row: BenchRow) -> bool {
+        if matches!(row, BenchRow::Shop(_)) {
+            return SHOP_SIDES.contains(&self.name());
+        }
         let peer = match self {
             Self::Tenure => return row != RUSH,
             Self::OnCluster => return row == BenchRow::Cluster,
@@ -79,14 +90,14 @@ impl Side {
             BenchRow::FiveServers | BenchRow::FiveServersPairs => peer.kind == PeerKind::Quorum,
             BenchRow::Sale(..) | BenchRow::SlowServer => match peer.name {
                 BASELINE => row != RUSH,
-                GO_REDIS => true,
+                GO_REDIS => row != RUSH,
                 REDIS_PY_ASYNCIO => row.is_for_python(),
                 IOREDIS => row.is_for_node(),
                 _ => false,
             },
             BenchRow::Leases => peer.renews,
             BenchRow::Semaphore | BenchRow::ReadWrite => peer.has_shares,
-            BenchRow::Readers | BenchRow::Cluster => false,
+            BenchRow::Readers | BenchRow::Cluster | BenchRow::Shop(_) => false,
         }
     }
 
@@ -106,6 +117,16 @@ impl Side {
             Self::Package(client) => client.command(&python_of_peers()),
             Self::Before(before) => before.command().ok_or_else(|| "no program is named".into()),
             Self::Peer(peer) | Self::Control(peer) | Self::Variant(peer, _) => Ok(peer.command()),
+        }
+    }
+
+    /// These callers with its own pause between two tries, if it has one.
+    pub(super) fn adjust(self, callers: Callers) -> Callers {
+        match self {
+            Self::Variant(_, Variant { pause_ms: Some(pause_ms), .. }) => {
+                callers.with_pause(pause_ms)
+            }
+            _ => callers,
         }
     }
 
@@ -207,6 +228,9 @@ pub(super) const BATCHED_ASYNCIO: &str = "tenure-asyncio-batched";
 pub(super) const BATCHED_GO: &str = "tenure-go-batched";
 pub(super) const BATCHED_NODE: &str = "tenure-node-batched";
 
+/// Each has one setting for all loads of the shop.
+const SHOP_SIDES: [&str; 5] = [TENURE_GO, REDSYNC, REDSYNC_10MS, RUEIDISLOCK, HAND_TUNED];
+
 /// They retry every 100 ms without jitter, and would take ten seconds for each round.
 const SLOW_IN_A_BURST: [&str; 3] = ["redislock", "rlock", REDIS_PY_ASYNCIO];
 
@@ -230,7 +254,6 @@ pub(super) const TENURE_NODE: &str = OwnClient::Node.name();
 pub(super) const IOREDIS: &str = "ioredis";
 pub(super) const REDLOCK: &str = "redlock";
 pub(super) const RUEIDISLOCK: &str = "rueidislock";
-pub(super) const REDSYNC: &str = "redsync";
 pub(super) const REDIS_PY: &str = "redis-py";
 pub(super) const REDIS_PY_ASYNCIO: &str = "redis-py-asyncio";
 pub(super) const CONTROL: &str = "control";

@@ -73,6 +73,10 @@ impl Stage {
         }
     }
 
+    pub(super) fn has_disk(&self) -> bool {
+        matches!(self.servers, Servers::Synced(_))
+    }
+
     /// Those of the primary so far.
     pub(super) fn fsyncs(&self) -> Result<u64, Trouble> {
         match &self.servers {

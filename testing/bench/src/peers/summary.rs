@@ -1,5 +1,7 @@
 //! The tables with lines from several rows: the README's, and that of tenure beside the plain lock.
 
+use std::collections::BTreeSet;
+
 use super::language::{Bilingual, Language};
 use super::origin::Origin;
 use super::record::{Record, RowRecord};
@@ -41,7 +43,7 @@ pub(super) fn summary(
 
 /// The sentence about the sale under faults on one server. That sale is a test with only tenure's
 /// sellers, so its figures come from the page.
-fn wrong_stock(performance: &str, language: Language) -> Result<String, Trouble> {
+pub(super) fn wrong_stock(performance: &str, language: Language) -> Result<String, Trouble> {
     let mut rows = performance.lines().skip_while(|line| !line.starts_with(FIRST_ROW_OF_FAULTS));
     let mut next_figure = || {
         let figure = rows.next().and_then(|row| row.split('|').nth(COLUMN_OF_WRONG_STOCK));
@@ -116,18 +118,21 @@ fn best(
     Ok(figures.median(measure, side))
 }
 
-fn measured(record: &Record, row: BenchRow) -> Result<&RowRecord, Trouble> {
+pub(super) fn measured(record: &Record, row: BenchRow) -> Result<&RowRecord, Trouble> {
     record.row(row).ok_or_else(|| format!("the row {} is not measured", row.name()).into())
 }
 
 /// Fails unless the rows are from one release and host, since a reader compares their figures.
-fn common_origin<'a>(record: &'a Record, rows: &[BenchRow]) -> Result<&'a Origin, Trouble> {
+pub(super) fn common_origin<'a>(
+    record: &'a Record,
+    rows: &[BenchRow],
+) -> Result<&'a Origin, Trouble> {
     let first = &measured(record, *rows.first().ok_or("no rows")?)?.origin;
     for &row in rows {
         let origin = &measured(record, row)?.origin;
         if origin.sentence(Language::English) != first.sentence(Language::English) {
-            let rows = BenchRow::ALL.into_iter().filter(|row| rows.contains(row));
-            let names = rows.map(BenchRow::name).collect::<Vec<_>>().join(",");
+            let names = BTreeSet::from_iter(rows.iter().map(|row| row.name()));
+            let names = Vec::from_iter(names).join(",");
             return Err(format!("one table has the rows {names}, so measure them all").into());
         }
     }

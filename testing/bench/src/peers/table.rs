@@ -12,7 +12,7 @@ pub(super) fn table(row: BenchRow, record: &RowRecord, language: Language) -> St
     let Some((first, others)) = measures.split_first() else { return String::new() };
     let others = || others.iter().filter(|measure| row.has_column(measure));
     let has_ratio = record.ratio(first, TENURE).is_some();
-    let has_cpu_ratio = measures.last() == Some(&ALL_CPU_PER_SALE);
+    let has_cpu_ratio = has_ratio && measures.last() == Some(&ALL_CPU_PER_SALE);
     let title = |measure: &Measure| language.of(measure.title).to_owned();
     let mut heads = vec![language.of(Bilingual("library", "库")).to_owned(), title(first)];
     heads.push(language.of(Bilingual("range", "各轮范围")).to_owned());

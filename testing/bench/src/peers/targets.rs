@@ -8,11 +8,11 @@ use super::row::{
 };
 use super::side::{
     BASELINE, BATCHED_ASYNCIO, BATCHED_GO, BATCHED_NODE, BATCHED_RUST, IOREDIS, REDIS_PY,
-    REDIS_PY_ASYNCIO, REDLOCK, REDSYNC, RUEIDISLOCK, TENURE, TENURE_ASYNCIO, TENURE_GO,
-    TENURE_NODE, TENURE_PYTHON,
+    REDIS_PY_ASYNCIO, REDLOCK, RUEIDISLOCK, TENURE, TENURE_ASYNCIO, TENURE_GO, TENURE_NODE,
+    TENURE_PYTHON,
 };
 use super::table::shown;
-use super::variant::GO_REDIS;
+use super::variant::{GO_REDIS, REDSYNC};
 
 /// Prints the targets of the rows that were measured, and returns whether all are met.
 pub(super) fn are_met(run: &Record) -> bool {

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"example.com/tenure"
@@ -23,8 +24,8 @@ func (p *program) newBatcher(key string, shop turns.Shop, maxSize int, wait, _ t
 	batcher := &tenure.Batcher[string, struct{}, bool]{
 		Lock: func(key string) *tenure.Lock { return p.client.Lock(key, p.options) },
 		Work: func(ctx context.Context, guard *tenure.Guard, _ string, orders []tenure.Order[struct{}]) (map[string]bool, error) {
-			var orderIDs []string
-			sold := map[string]bool{}
+			orderIDs := make([]string, 0, len(orders))
+			sold := make(map[string]bool, len(orders))
 			for _, order := range orders {
 				orderIDs = append(orderIDs, order.ID)
 				sold[order.ID] = true
@@ -67,22 +68,20 @@ func (l *inSale) Release() error { return l.guard.Release(context.Background()) 
 
 // Sells one item to each order.
 func deduct(ctx context.Context, guard *tenure.Guard, shop turns.Shop, orderIDs []string) error {
-	reads := [][]any{{"GET", shop.Stock}}
+	lookup := append(make([]any, 0, len(orderIDs)+2), "SMISMEMBER", shop.Orders)
 	for _, orderID := range orderIDs {
-		reads = append(reads, []any{"SISMEMBER", shop.Orders, orderID})
+		lookup = append(lookup, orderID)
 	}
-	replies, err := guard.Data().ReadAll(ctx, reads...)
+	replies, err := guard.Data().ReadAll(ctx, []any{"GET", shop.Stock}, lookup)
 	if err != nil {
 		return err
 	}
-	for _, reply := range replies[1:] {
-		isSold, err := reply.Bool()
-		if err != nil {
-			return err
-		}
-		if isSold {
-			return turns.ErrNotNew
-		}
+	areSold, err := replies[1].BoolSlice()
+	if err != nil {
+		return err
+	}
+	if slices.Contains(areSold, true) {
+		return turns.ErrNotNew
 	}
 	left, err := replies[0].Int()
 	if err != nil {
@@ -91,6 +90,7 @@ func deduct(ctx context.Context, guard *tenure.Guard, shop turns.Shop, orderIDs 
 	if left < len(orderIDs) {
 		return turns.ErrSoldOut
 	}
+	shop.Work()
 	return guard.Data().Commit(ctx, func(p redis.Pipeliner) {
 		p.Set(ctx, shop.Stock, left-len(orderIDs), 0)
 		p.SAdd(ctx, shop.Orders, orderIDs)

@@ -32,7 +32,11 @@ type Seller struct {
 type Shop struct {
 	Stock, Orders string
 	Replicas      int
+	workTime      time.Duration
 }
+
+// Work stands for what a holder does between its reads and its writes.
+func (s Shop) Work() { sleep(s.workTime) }
 
 // A hold that sells nothing is a failure.
 var (
@@ -83,23 +87,27 @@ type terms struct {
 }
 
 // A saleCall also reports when its wait ended.
-type saleCall func() (isHeld bool, answered time.Time, err error)
+type saleCall func(orderID string) (isHeld bool, answered time.Time, err error)
 
 // The most orders in a batch, by the name of the work. The smaller is the default of tenure's Batcher.
-var batchSizes = map[string]int{"batch": 100, "large-batch": 1000}
+var batchSizes = map[string]int{"batch": 100, "large-batch": 5000}
 
 // Returns a function that makes the call of each caller.
 func (t terms) calls(seller Seller, key, work, amount string) (func() saleCall, error) {
 	shop := Shop{Stock: key + ":stock", Orders: key + ":orders", Replicas: Number(amount)}
+	if work == "slow-sell" {
+		shop.Replicas = 0
+		shop.workTime = Millis(amount)
+	}
 	switch {
 	case work == "hold":
-		hold := func(SaleLock) error {
+		hold := func(SaleLock, string) error {
 			sleep(Millis(amount))
 			return nil
 		}
 		return func() saleCall { return t.alone(seller.NewLock(key), hold) }, nil
-	case work == "sell":
-		sell := func(l SaleLock) error { return l.Deduct(shop, rand.Text()) }
+	case work == "sell" || work == "slow-sell":
+		sell := func(l SaleLock, orderID string) error { return l.Deduct(shop, orderID) }
 		return func() saleCall { return t.alone(seller.NewLock(key), sell) }, nil
 	case batchSizes[work] > 0 && seller.NewBatcher != nil:
 		submit := seller.NewBatcher(key, shop, batchSizes[work], t.wait, t.retry)
@@ -109,12 +117,12 @@ func (t terms) calls(seller Seller, key, work, amount string) (func() saleCall, 
 	}
 }
 
-func (t terms) alone(l SaleLock, work func(SaleLock) error) saleCall {
-	return func() (bool, time.Time, error) {
+func (t terms) alone(l SaleLock, work func(l SaleLock, orderID string) error) saleCall {
+	return func(orderID string) (bool, time.Time, error) {
 		isHeld, err := l.AcquireWithin(t.wait, t.retry)
 		answered := time.Now()
 		if isHeld {
-			err = work(l)
+			err = work(l, orderID)
 			err = errors.Join(err, l.Release())
 		}
 		return isHeld, answered, err
@@ -122,15 +130,15 @@ func (t terms) alone(l SaleLock, work func(SaleLock) error) saleCall {
 }
 
 func inBatch(submit Submit) saleCall {
-	return func() (bool, time.Time, error) {
-		isSold, err := submit(rand.Text())
+	return func(orderID string) (bool, time.Time, error) {
+		isSold, err := submit(orderID)
 		return isSold, time.Now(), err
 	}
 }
 
 func (t terms) buy(call saleCall, counts *outcomes) {
 	asked := time.Now()
-	isHeld, answered, err := call()
+	isHeld, answered, err := call(rand.Text())
 	if answered.After(t.warm) {
 		counts.longest = max(counts.longest, answered.Sub(asked))
 	}

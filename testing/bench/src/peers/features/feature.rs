@@ -2,7 +2,8 @@
 
 use tenure_system::OwnClient;
 
-use crate::peers::side::{REDIS_PY, REDIS_PY_ASYNCIO, REDLOCK, REDSYNC};
+use crate::peers::side::{REDIS_PY, REDIS_PY_ASYNCIO, REDLOCK};
+use crate::peers::variant::REDSYNC;
 
 /// One operation under one load.
 #[derive(Clone, Copy, Debug)]
