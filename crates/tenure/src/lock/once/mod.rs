@@ -155,7 +155,9 @@ impl Lock {
     /// # async fn migrate() {}
     /// # async fn example(client: &Client) -> Result<(), Box<dyn std::error::Error>> {
     /// let release = Period::named("v7").retries(1);
-    /// match client.lock("migrate").once_within(&release, Duration::from_secs(600)).await? {
+    /// // With this TTL, the lease outlasts a restart of the server.
+    /// let lock = client.lock("migrate").ttl(Duration::from_secs(70));
+    /// match lock.once_within(&release, Duration::from_secs(600)).await? {
     ///     Once::Due(run) => {
     ///         migrate().await;
     ///         run.succeed().await?;
