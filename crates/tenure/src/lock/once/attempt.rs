@@ -9,7 +9,7 @@ use super::{
     Once, PeriodRun,
     call::{Call, Due, ServerTime, withdrawn},
     grant::{GrantTerms, has_ended, keep_grant},
-    records::MAX_OUTAGE,
+    records::Patience,
     run::Start,
 };
 use crate::{
@@ -200,7 +200,8 @@ impl Lock {
         // not use up one of the job's attempts.
         let withdrawal = withdrawn(&record, due.overridden.as_ref());
         let on_cancel = self.withdraw_when_dropped(guard, call.name, &withdrawal, keep);
-        let recorded = self.insist_on_record(guard, call.name, &record, keep, MAX_OUTAGE).await;
+        let recorded =
+            self.insist_on_record(guard, call.name, &record, keep, Patience::FOR_START).await;
         on_cancel.disarm();
         let not_begun = match recorded {
             Ok(Recorded::Written) if !has_ended(guard) => {

@@ -37,7 +37,7 @@ impl Lock {
         read.map_err(|error| self.not_begun(FailedStep::Read, error))
     }
 
-    /// Writes a record, and retries through an outage while the lease is valid, for up to `longest`.
+    /// Writes a record, and retries through an outage while the lease is valid and `patience` lasts.
     /// A job whose start is not recorded runs nowhere, and one whose success is not recorded may run
     /// again.
     pub(super) async fn insist_on_record(
@@ -46,16 +46,18 @@ impl Lock {
         name: &RecordName,
         record: &JobRecord,
         keep: Ttl,
-        longest: Duration,
+        patience: Patience,
     ) -> Result<Recorded, InspectError> {
-        let end = clock::now() + longest;
+        let mut left = patience.total;
         loop {
+            let sent = clock::now();
             // No pause is needed here: the engine pauses between its own tries, for up to two
             // seconds in total.
             let written = self.write_record(guard, name, record, keep).await;
             let may_change = matches!(&written, Err(InspectError::Unanswered(errors))
                 if errors.iter().any(NodeError::is_retryable));
-            if !may_change || guard.valid_for().is_none() || clock::now() >= end {
+            left = left.saturating_sub(clock::now().since(sent).min(patience.per_try));
+            if !may_change || guard.valid_for().is_none() || left.is_zero() {
                 return written;
             }
         }
@@ -185,6 +187,29 @@ fn write_of(
     })
 }
 
-/// How long a caller retries writing a start or its withdrawal, and at least a result: long enough
-/// for a restart.
-pub(super) const MAX_OUTAGE: Duration = Duration::from_secs(10);
+/// How long a caller retries writing a record.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Patience {
+    total: Duration,
+    /// The most that one try uses up of the total.
+    per_try: Duration,
+}
+
+impl Patience {
+    /// For a start or its withdrawal.
+    pub(super) const FOR_START: Self = Self { total: MAX_OUTAGE, per_try: MAX_OUTAGE };
+
+    /// For a result: as long as a lease can outlast an outage, since an earlier release would let
+    /// another client repeat the job. Time in which the caller is blocked, and so makes no try, does
+    /// not count.
+    pub(super) fn for_result(ttl: Ttl) -> Self {
+        Self { total: ttl.get().max(MAX_OUTAGE), per_try: MAX_TRY }
+    }
+}
+
+/// Long enough for a restart of the server.
+const MAX_OUTAGE: Duration = Duration::from_secs(10);
+
+/// How long the engine takes for a write that fails: it repeats the request for two seconds, and the
+/// last one may take as long to time out.
+const MAX_TRY: Duration = Duration::from_secs(4);

@@ -6,7 +6,7 @@ use tenure_core::{JobRecord, JobState, LockKey, LossReason, RecordName, Recorded
 
 use super::{
     call::{Call, Due, ServerTime, withdrawn},
-    records::MAX_OUTAGE,
+    records::Patience,
 };
 use crate::{
     error::{InspectError, Loss, ReleaseError},
@@ -181,7 +181,7 @@ impl PeriodRun {
         // Clear the minimum hold, so that the release frees the lock at once: the work never began.
         self.guard.cell().set_min_hold(None);
         self.record = withdrawn(&self.record, self.due.overridden.as_ref());
-        let recorded = self.record(self.record.state, MAX_OUTAGE).await;
+        let recorded = self.record(self.record.state, Patience::FOR_START).await;
         let key = self.guard.key().clone();
         self.guard.release().await?;
         Self::judge(&key, recorded)
@@ -192,10 +192,8 @@ impl PeriodRun {
     }
 
     async fn finish(mut self, state: JobState) -> Result<(), ReleaseError> {
-        // Keep trying for as long as the lease can outlast an outage. An earlier release would let
-        // another client repeat the job.
-        let longest = self.guard.cell().ttl().get().max(MAX_OUTAGE);
-        let recorded = self.record(state, longest).await;
+        let patience = Patience::for_result(self.guard.cell().ttl());
+        let recorded = self.record(state, patience).await;
         let key = self.guard.key().clone();
         let released = self.guard.release().await;
         Self::judge(&key, recorded)?;
@@ -211,12 +209,12 @@ impl PeriodRun {
     async fn record(
         &mut self,
         state: JobState,
-        longest: Duration,
+        patience: Patience,
     ) -> Result<Recorded, InspectError> {
         self.record.state = state;
         let Self { guard, lock, period, name, record, began, .. } = self;
         let keep = period.keep_at(record.period, began.now_us());
-        let recorded = lock.insist_on_record(guard, name, record, keep, longest).await;
+        let recorded = lock.insist_on_record(guard, name, record, keep, patience).await;
         if recorded.is_err() {
             guard.cell().release().set_result_unconfirmed();
         }

@@ -6,7 +6,7 @@ use tenure::{
     error::ReleaseError,
     job::{Once, Period, PeriodRun},
 };
-use tenure_world::{Client, Server, Setup, Trouble, World, now};
+use tenure_world::{Client, Server, Setup, Trouble, World, now, timeout};
 
 use super::jobs::{assert_done, due};
 use crate::{in_each, secs};
@@ -86,6 +86,24 @@ fn a_result_is_tried_for_a_ttl_or_ten_seconds_and_a_withdrawal_for_ten_seconds()
         let took = now().saturating_sub(began);
         assert!((seconds..seconds + 3).contains(&took.as_secs()), "{took:?}");
     }
+}
+
+/// Her engine renews the lease while she is blocked, and she wakes up in a second short outage.
+#[test]
+fn a_caller_that_is_blocked_after_a_failed_try_still_records_its_result() {
+    let world = World::new();
+    let (server, alice, run) = running(&world, secs(10));
+    refuse_records(&server);
+    let mut recording = Box::pin(run.succeed());
+    assert!(world.finish(timeout(secs(1), &mut recording)).is_none());
+    world.advance(secs(60));
+
+    let recording = alice.start(recording);
+    world.advance(secs(3));
+    server.permit("set");
+
+    world.finish(recording).unwrap();
+    assert_done(&world, &alice.lock("job"), &today());
 }
 
 #[test]
