@@ -48,8 +48,8 @@ class Schedule:
         log(logging.ERROR, message, run.attempt, self.key, error=error)
 
     def report_exit(self, run: _base.RunHold, error: BaseException) -> None:
-        message = "attempt %d of the job %r has ended with %r, which stops the event loop"
-        log(logging.ERROR, message, run.attempt, self.key, error, error=error)
+        message = "attempt %d of the job %r has ended with an error that stops the event loop"
+        log(logging.ERROR, message, run.attempt, self.key, error=error)
 
 
 def check_work(work: object) -> None:

@@ -337,7 +337,8 @@ def test_an_exit_in_asyncio_is_logged_and_ends_the_process(
 
     service = programs.start(program, url, key, cause, code)
     assert service.wait() == (code, [])
-    assert f"attempt 1 of the job {key!r} has ended with SystemExit" in service.errors
+    assert f"the job {key!r} has ended with an error that stops the event loop" in service.errors
+    assert "SystemExit" in service.errors
     assert last_run(server, key) == result
 
 
