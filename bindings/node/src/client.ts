@@ -37,8 +37,9 @@ export interface ClientOptions extends LockOptions, ServerOptions {
    */
   credentials?: (() => Credentials | Promise<Credentials>) | undefined;
   /**
-   * Receives this client's log events. It never delays a renewal. If it is not set, tenure reports
-   * only one event, as a process warning: the first lock key that it finds without a TTL.
+   * Receives this client's log events. It never delays a renewal. If it is not set, tenure emits
+   * process warnings only for a job that has missed a run, a server's clock that was set back, and
+   * a lock key without a TTL.
    */
   onEvent?: ((event: ClientEvent) => unknown) | undefined;
   /** The lowest level that `onEvent` gets: `info` by default. `debug` adds each grant and release. */
@@ -182,9 +183,9 @@ export class Client {
 
   /**
    * Ends all waits, lets the holders finish, and disconnects. It waits for a holder only until its
-   * lease ends, even if the work goes on. Do not await it while you hold a lock of this client,
-   * since it would wait for you. With `force`, it releases all locks at once, as the exit of the
-   * process does.
+   * lease ends, even if the work goes on, and in an outage for 10 s of recording a job's result. Do
+   * not await it while you hold a lock of this client, since it would wait for you. With `force`,
+   * it releases all locks at once, as the exit of the process does.
    * @throws {TenureError} `unavailable` if releases were not answered within 2 s. Their keys expire.
    */
   async close(options?: { force?: boolean | undefined }): Promise<void> {

@@ -66,12 +66,26 @@ const WARNINGS = new Map([
 ]);
 
 /**
- * Returns the default `onEvent`, which emits each of the `WARNINGS` once.
+ * The codes of the warnings that say why a job's loop got no run, by the name of their event. Each
+ * concerns other scheduled times, so all are emitted. The loop itself limits their rate.
+ */
+const JOB_WARNINGS = new Map([
+  ["a scheduled time had no run, since the job's lock was held", "TENURE_JOB_MISSED"],
+  ["a scheduled time passed without a run on this instance", "TENURE_JOB_MISSED"],
+  ["the job's last attempt did not finish, and no retry is left", "TENURE_JOB_UNFINISHED"],
+]);
+
+/**
+ * Returns the default `onEvent`, which emits each of the `WARNINGS` once, and all `JOB_WARNINGS`.
  * @internal
  */
 export function defaultOnEvent(): (event: ClientEvent) => void {
   const unused = new Map(WARNINGS);
-  return ({ name, fields }) => {
+  return ({ name, message, fields }) => {
+    const code = JOB_WARNINGS.get(name);
+    if (code) {
+      process.emitWarning(message, { code });
+    }
     const warning = unused.get(name);
     if (warning) {
       unused.delete(name);

@@ -2,6 +2,7 @@
 // the `Lease`.
 
 import { AsyncResource } from "node:async_hooks";
+import { clearTimeout, setTimeout } from "node:timers";
 
 import { Commits } from "./commits.js";
 import { errorOf, type Failure, hasCode, type TenureError, valueOf } from "./errors.js";
@@ -14,6 +15,20 @@ const RELEASED: Failure = {
   message: "the guard was released or detached already; await all work before the release",
   isRefusal: false,
 };
+
+const UNCONFIRMED: Failure = {
+  code: "unavailable",
+  message:
+    "the servers did not confirm the job's result before the client was closed, so the job may " +
+    "be retried; await the run before you close the client",
+  isRefusal: false,
+};
+
+/**
+ * How long a job's result may delay the close of its client, from the first try to record it. That
+ * covers a restart of the server, while the engine would go on trying for a whole TTL.
+ */
+const CLOSE_PATIENCE_MS = 10_000;
 
 /** What `Client.fromRedis` has learnt about the data that the copied client sees. */
 export interface DataScope {
@@ -37,6 +52,8 @@ export class Lease {
   readonly #onEnd: (lease: Lease) => void;
   /** False once the holder has released or detached the lease. */
   #isOpen = true;
+  /** Whether a job's result has been retried for so long that a close no longer waits for it. */
+  #isResultOverdue = false;
   #loss: TenureError | undefined;
   #releasing: Promise<unknown> | undefined;
   #signal: AbortSignal | undefined;
@@ -222,8 +239,17 @@ export class Lease {
     // Note a loss now, or the signal would report the release instead.
     this.loss();
     this.#close();
+    const patience = setTimeout(() => {
+      this.#isResultOverdue = true;
+      this.#onEnd(this);
+    }, CLOSE_PATIENCE_MS).unref();
     const outcome = await outcomeOf(hasSucceeded ? this.held.release() : this.held.fail());
+    clearTimeout(patience);
     this.#onEnd(this);
+    // The close has only cut the retries short, while `closed` would say that no run had begun.
+    if (this.#isResultOverdue && outcome.failure?.code === "closed") {
+      throw errorOf(UNCONFIRMED);
+    }
     valueOf(outcome);
   }
 
