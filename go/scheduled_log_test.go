@@ -102,6 +102,20 @@ func TestALoopReportsAnOutageThatBeginsWhileItWaitsForTheLock(t *testing.T) {
 	})
 }
 
+func TestShortOutagesOfAnIdleLoopDoNotAddUp(t *testing.T) {
+	forJobsOnOneServer(t, func(w *jobWorld) {
+		log := w.at("2024-05-10 03:10 +00")
+		a := log.start(hourly, w.forbidden)
+		for range 3 {
+			log.after(55 * time.Second)
+			a.setDown(true)
+			log.after(9 * time.Second)
+			a.setDown(false)
+		}
+		log.hasLogged(cannotBegin, 0)
+	})
+}
+
 func TestAWaitingLoopKeepsItsPlaceInTheQueue(t *testing.T) {
 	forJobsOnOneServer(t, func(w *jobWorld) {
 		log := w.at("2024-05-10 03:59 +00")
@@ -132,6 +146,19 @@ func TestALoopWarnsOfALockThatIsHeldForAWholePeriod(t *testing.T) {
 		log.after(time.Second, "10 12:02")
 		log.hasLogged("level=WARN", 1)
 		log.hasLogged("level=ERROR", 0)
+	})
+}
+
+func TestALockThatIsHeldAfterAFailedRunIsNotSaidToHavePreventedIt(t *testing.T) {
+	forJobsOnOneServer(t, func(w *jobWorld) {
+		log := w.at("2024-05-10 04:00 +00")
+		period := Period{Every: time.Minute, Retries: 1}
+		w.calls(w.host(), period, failing, JobRan, errOfJob)
+		w.holdElsewhere()
+		log.start(period, w.forbidden)
+		log.after(121 * time.Second)
+		log.hasLogged(lockWasHeld, 1)
+		log.hasMissed(lockWasHeld, "04:01:00", "04:01:00", `holder="admin shell"`)
 	})
 }
 

@@ -238,6 +238,7 @@ func TestAJobThatADeployMovesRetriesTheRunThatTheDeployHasKilled(t *testing.T) {
 			log.start(Period{Cron: moved, Zone: "UTC", Retries: 1, Was: []string{"0 4 * * *"}}, succeeding)
 			log.after(time.Minute, "10 04:00 #2")
 			w.hasRecorded("2 succeeded")
+			log.hasLogged(unfinished, 0)
 		})
 	}
 }
