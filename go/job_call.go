@@ -119,7 +119,7 @@ func (c *jobCall) attempt(ctx context.Context, wait time.Duration) (JobOutcome, 
 // take acquires the lock without counting a call in the metrics, since the job counts as one.
 func (c *jobCall) take(ctx context.Context, waits bool) (*Guard, error) {
 	call := intentOf(ctx, waits)
-	call.onFailure = c.onFailure
+	call.job = c
 	return c.lock.take(ctx, call)
 }
 

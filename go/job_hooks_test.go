@@ -43,6 +43,19 @@ func TestAStalledLogHandlerStopsNoLoop(t *testing.T) {
 	})
 }
 
+func TestAStalledLogHandlerStopsNoLoopThatWaitsForItsLock(t *testing.T) {
+	forJobsOnOneServer(t, func(w *jobWorld) {
+		log := w.at("2024-05-10 03:59 +00")
+		w.ok(w.admin.Set(w.Context(), w.key, "forgotten", 0).Err())
+		u, handler := w.userWithStalledLog(w.options)
+		log.startOn(u, hourly, succeeding)
+		log.after(61 * time.Second)
+		w.check(handler.isStalledIn("tenure: held by another client, without a TTL"), "the key was not logged")
+		w.ok(w.admin.Del(w.Context(), w.key).Err())
+		log.after(time.Second, "10 04:00")
+	})
+}
+
 func TestAStalledLogHandlerKeepsNoLockOfASingleCall(t *testing.T) {
 	forJobsOnOneServer(t, func(w *jobWorld) {
 		w.setClock("2024-05-09 03:00 +00")

@@ -18,7 +18,7 @@ type jobLog struct {
 
 // write logs a message with the lock's key and further fields. It drops the line if too many wait for the handler.
 func (l *jobLog) write(ctx context.Context, level slog.Level, message string, fields ...any) {
-	if l.pending.Load() >= maxPendingLines {
+	if !l.lock.client.logger.Enabled(ctx, level) || l.pending.Load() >= maxPendingLines {
 		return
 	}
 	l.pending.Add(1)
@@ -31,7 +31,7 @@ func (l *jobLog) write(ctx context.Context, level slog.Level, message string, fi
 		if previous != nil {
 			<-previous
 		}
-		l.lock.client.logger.Log(ctx, level, message, append([]any{"key", l.lock.key}, fields...)...)
+		l.lock.log(ctx, level, message, fields...)
 	}()
 }
 

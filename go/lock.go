@@ -113,6 +113,11 @@ func (l *Lock) Candidate() *Lock {
 // Logger returns the logger of the lock's client, for adapters whose callers drop errors.
 func (l *Lock) Logger() *slog.Logger { return l.client.givenLogger }
 
+// log logs a message with the lock's key and further fields.
+func (l *Lock) log(ctx context.Context, level slog.Level, message string, fields ...any) {
+	l.client.logger.Log(ctx, level, message, append([]any{"key", l.key}, fields...)...)
+}
+
 func (l *Lock) keys() wire.Keys {
 	return wire.Keys{Lock: l.key, Fence: l.fence, Queue: l.queue, IsShare: l.isShare()}
 }
