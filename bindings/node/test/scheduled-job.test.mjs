@@ -218,60 +218,71 @@ test("a started job keeps its process alive until it is stopped, and warns by de
   await until(() => program.errors.includes("out of paper"));
 });
 
-for (const kind of ["a single call", "a stopped loop", "a loop whose lease has ended"]) {
-  test(`work without a handle keeps the process of ${kind} alive`, async (t) => {
-    const key = uniqueKey();
-    const program = start(
-      t,
-      ({ tenure, require, url, OPTIONS, key, due, kind }) => {
-        const { once } = require("node:events");
-        const outlastsLease = kind === "a loop whose lease has ended";
-        const limits = outlastsLease ? { maxHold: 2_000, minValidity: 0 } : {};
-        const lock = new tenure.Client(url, OPTIONS).lock(key, limits);
-        const job = new tenure.ScheduledJob(lock, { ...due, onError() {} }, work);
-        async function work(run) {
-          if (outlastsLease) {
-            await (run.signal.aborted || once(run.signal, "abort"));
-          } else {
-            void job.stop();
-          }
-          // An unreferenced timer fires only if something else keeps the event loop running.
-          await require("node:timers/promises").setTimeout(200, undefined, { ref: false });
-          console.log("finished");
+/** Checks that work which awaits something without a handle can finish. */
+async function finishWithoutHandle(t, { isSingleCall = false, outlastsLease = false }) {
+  const key = uniqueKey();
+  const program = start(
+    t,
+    ({ tenure, require, url, OPTIONS, key, due, isSingleCall, outlastsLease }) => {
+      const { once } = require("node:events");
+      const limits = outlastsLease ? { maxHold: 2_000, minValidity: 0 } : {};
+      const lock = new tenure.Client(url, OPTIONS).lock(key, limits);
+      const job = new tenure.ScheduledJob(lock, { ...due, onError() {} }, work);
+      async function work(run) {
+        if (outlastsLease) {
+          await (run.signal.aborted || once(run.signal, "abort"));
+        } else {
           void job.stop();
         }
-        if (kind === "a single call") {
-          void new tenure.Job(lock, { name: "tonight" }).run(work);
-        } else {
-          job.start();
-        }
-      },
-      { key, due: await missThisYear(key), kind },
-    );
-    assert.deepEqual(await program.finish(), ["finished"]);
-  });
+        // An unreferenced timer fires only if something else keeps the event loop running.
+        await require("node:timers/promises").setTimeout(200, undefined, { ref: false });
+        console.log("finished");
+        void job.stop();
+      }
+      if (isSingleCall) {
+        void new tenure.Job(lock, { name: "tonight" }).run(work);
+      } else {
+        job.start();
+      }
+    },
+    { key, due: await missThisYear(key), isSingleCall, outlastsLease },
+  );
+  assert.deepEqual(await program.finish(), ["finished"]);
 }
 
-for (const ending of ["a forced close", "a stop and a loss"]) {
-  test(`hung work lets the process end after ${ending}`, async (t) => {
-    const key = uniqueKey();
-    const program = start(
-      t,
-      ({ tenure, url, OPTIONS, key, due, isClosed }) => {
-        const client = new tenure.Client(url, OPTIONS);
-        const lock = client.lock(key, isClosed ? {} : { maxHold: 2_000, minValidity: 0 });
-        const onError = (error) => console.log(error.code);
-        const job = new tenure.ScheduledJob(lock, { ...due, onError }, () => {
-          void (isClosed ? client.close({ force: true }) : job.stop());
-          return new Promise(() => {});
-        });
-        job.start();
-      },
-      { key, due: await missThisYear(key), isClosed: ending === "a forced close" },
-    );
-    assert.deepEqual(await program.finish(), ["lost"]);
-  });
+test("a single call's run keeps its process alive", (t) =>
+  finishWithoutHandle(t, { isSingleCall: true }));
+
+test("a stopped loop's run keeps its process alive", (t) => finishWithoutHandle(t, {}));
+
+test("a started loop keeps its process alive after its lease has ended", (t) =>
+  finishWithoutHandle(t, { outlastsLease: true }));
+
+/** Checks that a process ends although its work never settles. */
+async function endDespiteHungWork(t, { isClosed }) {
+  const key = uniqueKey();
+  const program = start(
+    t,
+    ({ tenure, url, OPTIONS, key, due, isClosed }) => {
+      const client = new tenure.Client(url, OPTIONS);
+      const lock = client.lock(key, isClosed ? {} : { maxHold: 2_000, minValidity: 0 });
+      const onError = (error) => console.log(error.code);
+      const job = new tenure.ScheduledJob(lock, { ...due, onError }, () => {
+        void (isClosed ? client.close({ force: true }) : job.stop());
+        return new Promise(() => {});
+      });
+      job.start();
+    },
+    { key, due: await missThisYear(key), isClosed },
+  );
+  assert.deepEqual(await program.finish(), ["lost"]);
 }
+
+test("hung work lets the process end after a forced close", (t) =>
+  endDespiteHungWork(t, { isClosed: true }));
+
+test("hung work lets the process end after a stop and a loss", (t) =>
+  endDespiteHungWork(t, { isClosed: false }));
 
 test("bad arguments fail at once", (t) => {
   const client = connect(t);

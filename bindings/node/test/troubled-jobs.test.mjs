@@ -10,7 +10,7 @@ import { lastRun, missThisYear, storeRun, YEAR } from "./support/jobs.mjs";
 import { start } from "./support/programs.mjs";
 import { startProxy } from "./support/proxy.mjs";
 import { connect, connectRival, server, uniqueKey, url } from "./support/servers.mjs";
-import { deferred, isPending, PATIENCE, rejection, until } from "./support/waits.mjs";
+import { deferred, isPending, rejection, until } from "./support/waits.mjs";
 
 /** A lease that ends within a test, unless it is renewed. */
 const BRIEF = { ttl: 2_000, minValidity: 0 };
@@ -99,41 +99,37 @@ for (const isQueued of [false, true]) {
   });
 }
 
-test(
-  "stop waits for a result through an outage, while close gives up and a waiter reports it",
-  { timeout: 2 * PATIENCE },
-  async (t) => {
-    const proxy = await startProxy(t);
-    const [stoppedKey, closedKey] = [uniqueKey(), uniqueKey()];
-    const due = { ...(await missThisYear(stoppedKey)), retries: 1 };
-    const outage = deferred();
-    let running = 0;
-    function work() {
-      running += 1;
-      return outage.promise;
-    }
-    const stopped = startJob(t, connect(t, proxy.url).lock(stoppedKey), due, work);
-    const closed = connect(t, proxy.url);
-    const failure = rejection(new Job(closed.lock(closedKey), { name: "tonight" }).run(work));
-    await until(() => running === 2);
-    const waiter = startJob(t, connect(t, proxy.url).lock(stoppedKey), due, never);
-    await server.awaitWaiters(stoppedKey, 1);
+test("stop waits for a result through an outage, while close gives up and a waiter reports it", async (t) => {
+  const proxy = await startProxy(t);
+  const [stoppedKey, closedKey] = [uniqueKey(), uniqueKey()];
+  const due = { ...(await missThisYear(stoppedKey)), retries: 1 };
+  const outage = deferred();
+  let running = 0;
+  function work() {
+    running += 1;
+    return outage.promise;
+  }
+  const stopped = startJob(t, connect(t, proxy.url).lock(stoppedKey), due, work);
+  const closed = connect(t, proxy.url);
+  const failure = rejection(new Job(closed.lock(closedKey), { name: "tonight" }).run(work));
+  await until(() => running === 2);
+  const waiter = startJob(t, connect(t, proxy.url).lock(stoppedKey), due, never);
+  await server.awaitWaiters(stoppedKey, 1);
 
-    proxy.vanish();
-    outage.resolve();
-    const stopping = stopped.stop();
-    await closed.close().catch((error) => assert.equal(error.code, "unavailable"));
-    assert.equal((await failure).code, "unavailable");
-    await until(() => waiter.errors.length >= 2);
-    assert.ok(waiter.errors.every((error) => error.code === "unavailable"));
-    assert.ok(await isPending(stopping));
+  proxy.vanish();
+  outage.resolve();
+  const stopping = stopped.stop();
+  await closed.close().catch((error) => assert.equal(error.code, "unavailable"));
+  assert.equal((await failure).code, "unavailable");
+  await until(() => waiter.errors.length >= 2);
+  assert.ok(waiter.errors.every((error) => error.code === "unavailable"));
+  assert.ok(await isPending(stopping));
 
-    proxy.comeBack();
-    await stopping;
-    assert.equal(await lastRun(stoppedKey), "1 succeeded");
-    assert.deepEqual(stopped.errors, []);
-  },
-);
+  proxy.comeBack();
+  await stopping;
+  assert.equal(await lastRun(stoppedKey), "1 succeeded");
+  assert.deepEqual(stopped.errors, []);
+});
 
 test("each job whose lock stays held emits a process warning, and no error", async (t) => {
   const client = connect(t);
