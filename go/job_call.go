@@ -227,7 +227,7 @@ func (c *jobCall) begin(ctx context.Context, guard *Guard) (JobOutcome, error) {
 		readAt:  c.read.Now,
 		began:   clock.Now(),
 	}
-	err := started.insistOn(ctx, started.start, maxStartOutage, c.onFailure)
+	err := started.insistOn(ctx, started.start, shortOutage, c.onFailure)
 	if err == nil {
 		err = c.checkBeforeWork(ctx, guard)
 	}

@@ -98,7 +98,8 @@ func TestCloseDoesNotWaitForTheEndOfAnOutageToRecordAResult(t *testing.T) {
 		"down":   func(u user) { u.setDown(true) },
 		"silent": func(u user) { u.set(silence) },
 	} {
-		for _, after := range []time.Duration{time.Second, 15 * time.Second} {
+		// During a short outage, Close waits for the write that is under way, and then for the release.
+		for after, limit := range map[time.Duration]time.Duration{time.Second: 2 * maxLimit, 15 * time.Second: maxLimit} {
 			t.Run(fmt.Sprint(name, " for ", after), func(t *testing.T) {
 				forJobsOnOneServer(t, func(w *jobWorld) {
 					u := w.hostWithTTL(failoverTTL)
@@ -108,10 +109,12 @@ func TestCloseDoesNotWaitForTheEndOfAnOutageToRecordAResult(t *testing.T) {
 					})
 					time.Sleep(after)
 					began := time.Now()
-					w.fails(u.Close(), ErrUnavailable)
-					// The write that is under way may use up its time limit, and then the release its own.
-					w.check(time.Since(began) <= 2*maxLimit, "Close took %v", time.Since(began))
+					// Ignore the error, which depends on whether the release has begun by the end of Close.
+					_ = u.Close()
+					w.check(time.Since(began) <= limit, "Close took %v", time.Since(began))
 					w.ends(running, JobRan, ErrUnavailable)
+					// The client stays connected for its last release.
+					time.Sleep(2 * maxLimit)
 				})
 			})
 		}

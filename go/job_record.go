@@ -58,18 +58,26 @@ func (r *startedRun) run(ctx context.Context, work func(context.Context, *JobRun
 
 // finish records the result. It also tries that after the lease has ended, since the key may still be there.
 func (r *startedRun) finish(hasSucceeded bool) error {
-	lock := r.guard.lock
+	guard := r.guard
+	client := guard.lock.client
 	// If Close has begun, it waits for this record as a part of the work.
-	if lock.client.results.Enter() {
-		defer lock.client.results.Leave()
-		// Once the result is recorded, Close may release the lock, and has no loss to report.
-		defer r.guard.setWorking(false)
-	}
-	loss := r.guard.Err()
+	holdsUpClose := client.results.Enter()
+	loss := guard.Err()
+	result := job.Result(r.start, hasSucceeded, r.elapsed())
+	end := clock.Now().Add(guard.lock.options.TTL)
+	err := r.insistOn(guard.values, result, shortOutage, ignoreFailure)
 	// A release without the result would let the job run again, so keep trying for as long as the lease can outlast an
 	// outage. The limit is for a server that renews the lease, and refuses only the record.
-	limit := max(maxStartOutage, lock.options.TTL)
-	err := r.insistOn(r.guard.values, job.Result(r.start, hasSucceeded, r.elapsed()), limit, ignoreFailure)
+	goesOn := isOutage(err) && guard.Err() == nil && client.closing.Err() == nil && clock.Until(end) > 0
+	if holdsUpClose {
+		// Once the result is recorded, Close may release the lock, and has no loss to report. Further tries count as work,
+		// for which Close waits only briefly.
+		guard.setWorking(goesOn)
+		client.results.Leave()
+	}
+	if goesOn {
+		err = r.insistOn(guard.values, result, clock.Until(end), ignoreFailure)
+	}
 	if err != nil && loss != nil {
 		return loss
 	}
@@ -121,6 +129,6 @@ func (r *startedRun) write(record wire.Record) error {
 // ignoreFailure stands in for an observer of failed requests.
 func ignoreFailure(error) {}
 
-// maxStartOutage is how long the record of a start is repeated: long enough for a restart of the server. After that,
-// another instance may fare better.
-const maxStartOutage = 10 * time.Second
+// shortOutage is how long any record is repeated: long enough for a restart of the server. A start is then given up,
+// since another instance may fare better.
+const shortOutage = 10 * time.Second
