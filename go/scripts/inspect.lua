@@ -28,19 +28,23 @@ time_s, time_us = tonumber(time[1]), tonumber(time[2])
 end
 return time_s, time_us
 end
+local function wall_ms()
+local seconds, micros = seconds_and_micros()
+return seconds * 1000 + math.floor(micros / 1000)
+end
+local function digits(number)
+number = number + 0
+if number % 1 ~= 0 or number < 0 or number >= 1e15 then return string.format('%.0f', number) end
+if number < 1e9 then return string.format('%d', number) end
+local low = number % 1e9
+return string.format('%d%09d', (number - low) / 1e9, low)
+end
 local function is_ttl(ttl)
 return string.match(ttl, '^[1-9]%d*$') ~= nil
 end
 local function wall_us(ahead)
 local seconds, micros = seconds_and_micros()
 return (seconds + (ahead or 0)) * 1000000 + micros
-end
-local function wall_ms()
-local seconds, micros = seconds_and_micros()
-return seconds * 1000 + math.floor(micros / 1000)
-end
-local function digits(number)
-return string.format('%.0f', number)
 end
 local MAX_NUMBER = 9007199254740991
 local HOUR_S = 3600
@@ -90,14 +94,20 @@ local SHARED = '00000000000000000000000000000000@shared'
 local LIMITS, ENDS = 1e10, 2e10
 local MAX_PERMITS = 100
 local MAX_SHARE_MS = 4e15
+local function score_after(now_ms, ttl)
+return ENDS + now_ms + (ttl < MAX_SHARE_MS and ttl or MAX_SHARE_MS)
+end
 local function terms(token)
-local bare, permits, limit = string.match(token, '^(.*)%%p([1-9]%d*)/([1-9]%d*)$')
-if not bare then return end
+local permits, limit = string.match(token, '^.*%%p([1-9]%d*)/([1-9]%d*)$')
+if not permits then return end
 permits, limit = tonumber(permits), tonumber(limit)
-if permits <= math.min(limit, MAX_PERMITS) and limit < 2 ^ 32 then return bare, permits, limit end
+if permits <= limit and permits <= MAX_PERMITS and limit < 2 ^ 32 then return permits, limit end
+end
+local function without_terms(token)
+return terms(token) and string.match(token, '^(.*)%%p')
 end
 local function end_score(ttl)
-return ENDS + wall_ms() + math.min(tonumber(ttl), MAX_SHARE_MS)
+return score_after(wall_ms(), tonumber(ttl))
 end
 local function permits_in_use()
 return redis.call('ZCOUNT', KEYS[SHARES], '0', '(1e10')
@@ -122,7 +132,7 @@ end
 local function permits_between(min, max)
 local sum = 0
 for _, token in ipairs(redis.call('ZRANGEBYSCORE', KEYS[SHARES], min, max)) do
-local _, permits = terms(token)
+local permits = terms(token)
 sum = sum + (permits or 0)
 end
 return sum

@@ -28,19 +28,23 @@ time_s, time_us = tonumber(time[1]), tonumber(time[2])
 end
 return time_s, time_us
 end
+local function wall_ms()
+local seconds, micros = seconds_and_micros()
+return seconds * 1000 + math.floor(micros / 1000)
+end
+local function digits(number)
+number = number + 0
+if number % 1 ~= 0 or number < 0 or number >= 1e15 then return string.format('%.0f', number) end
+if number < 1e9 then return string.format('%d', number) end
+local low = number % 1e9
+return string.format('%d%09d', (number - low) / 1e9, low)
+end
 local function is_ttl(ttl)
 return string.match(ttl, '^[1-9]%d*$') ~= nil
 end
 local function wall_us(ahead)
 local seconds, micros = seconds_and_micros()
 return (seconds + (ahead or 0)) * 1000000 + micros
-end
-local function wall_ms()
-local seconds, micros = seconds_and_micros()
-return seconds * 1000 + math.floor(micros / 1000)
-end
-local function digits(number)
-return string.format('%.0f', number)
 end
 local MAX_NUMBER = 9007199254740991
 local HOUR_S = 3600

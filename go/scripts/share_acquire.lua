@@ -1,3 +1,81 @@
+local proves_rights = ARGV[11] == 'prove'
+local function clock_digits()
+local time = redis.call('TIME')
+local micros = time[2] .. ''
+if #micros < 6 then return time[1] .. string.sub('00000', #micros) .. micros end
+return time[1] .. micros
+end
+local function is_usual(number, last, clock, ttl)
+if #number ~= 16 or number >= '8' then return false end
+if number ~= clock then
+local ahead_us = number - clock
+if math.abs(ahead_us) > 3600000000 or ahead_us > ttl * 1000 then return false end
+end
+return not last or #last == 16 and last < number and string.find(last, '^[1-9]%d*$')
+end
+local function digits(number)
+number = number + 0
+if number % 1 ~= 0 or number < 0 or number >= 1e15 then return string.format('%.0f', number) end
+if number < 1e9 then return string.format('%d', number) end
+local low = number % 1e9
+return string.format('%d%09d', (number - low) / 1e9, low)
+end
+local LOCK, FENCE, QUEUE = 1, 2, 3
+local SHARES = 4
+local SHARED = '00000000000000000000000000000000@shared'
+local LIMITS, ENDS = 1e10, 2e10
+local MAX_PERMITS = 100
+local MAX_SHARE_MS = 4e15
+local function score_after(now_ms, ttl)
+return ENDS + now_ms + (ttl < MAX_SHARE_MS and ttl or MAX_SHARE_MS)
+end
+local function terms(token)
+local permits, limit = string.match(token, '^.*%%p([1-9]%d*)/([1-9]%d*)$')
+if not permits then return end
+permits, limit = tonumber(permits), tonumber(limit)
+if permits <= limit and permits <= MAX_PERMITS and limit < 2 ^ 32 then return permits, limit end
+end
+local function slot_member(i, token)
+return '#' .. i .. ' ' .. token
+end
+local function covering_ttl(ends, now_ms)
+local left = ends - score_after(now_ms, 0)
+if left >= 0 then return digits(left + 1) end
+end
+local function add_share(token, ends, take_slot, set_ttl)
+local permits, limit = terms(token)
+redis.call('ZADD', KEYS[SHARES], digits(ends), token, digits(LIMITS + limit), '<' .. token,
+take_slot and take_slot() or '0', slot_member('1', token))
+if set_ttl then redis.call('PEXPIRE', KEYS[SHARES], set_ttl) end
+for i = 2, permits do
+redis.call('ZADD', KEYS[SHARES], take_slot and take_slot() or i - 1, slot_member(i, token))
+end
+return limit
+end
+local function begin_group(token, value, now_ms, ttl)
+local ends = score_after(now_ms, ttl)
+local ms = covering_ttl(ends, now_ms)
+local has_old_set = redis.call('PEXPIRE', KEYS[SHARES], ms) == 1
+local is_taken = redis.call('SET', KEYS[LOCK], value or token, value and 'XX' or 'NX', 'PX', ms)
+if not is_taken then return end
+if has_old_set then redis.call('DEL', KEYS[SHARES]) end
+add_share(token, ends, nil, ms)
+redis.call('SET', KEYS[LOCK], SHARED, 'PX', ms)
+return ms
+end
+if not proves_rights and redis.call('EXISTS', KEYS[LOCK], KEYS[QUEUE]) == 0 then
+local clock = clock_digits()
+if is_usual(clock, redis.pcall('GET', KEYS[FENCE]), clock) then
+local ttl = tonumber(ARGV[3])
+local group_ttl = begin_group(ARGV[2], nil, tonumber(string.sub(clock, 1, -4)), ttl)
+if group_ttl then
+local retention = ARGV[4] - ttl
+redis.call('SET', KEYS[FENCE], clock, 'PX', digits(group_ttl + retention))
+return ARGV[1] .. ' ' .. clock
+end
+end
+end
+local function in_general()
 local DEFAULT_RETENTION_MS = 600000
 local function given(argument)
 if argument ~= '' then return argument end
@@ -24,21 +102,6 @@ end
 redis.call('GETRANGE', KEYS[key], 0, 255)
 return redis.call('EXISTS', KEYS[key]) == 1 and ''
 end
-local function clock_digits()
-local time = redis.call('TIME')
-local micros = time[2] .. ''
-if #micros < 6 then return time[1] .. string.sub('00000', #micros) .. micros end
-return time[1] .. micros
-end
-local function is_usual(number, last, clock, ttl)
-if #number ~= 16 or number >= '8' then return false end
-if number ~= clock then
-local ahead_us = number - clock
-if math.abs(ahead_us) > 3600000000 or ahead_us > ttl * 1000 then return false end
-end
-return not last or #last == 16 and last < number and string.find(last, '^[1-9]%d*$')
-end
-local LOCK, FENCE, QUEUE = 1, 2, 3
 local FIRST_TICKET = 1e14
 local TOMBSTONES = 8e15
 local LAST_TICKET = '(8e15'
@@ -82,6 +145,10 @@ time_s, time_us = tonumber(time[1]), tonumber(time[2])
 end
 return time_s, time_us
 end
+local function wall_ms()
+local seconds, micros = seconds_and_micros()
+return seconds * 1000 + math.floor(micros / 1000)
+end
 local function is_ttl(ttl)
 return string.match(ttl, '^[1-9]%d*$') ~= nil
 end
@@ -89,26 +156,11 @@ local function wall_us(ahead)
 local seconds, micros = seconds_and_micros()
 return (seconds + (ahead or 0)) * 1000000 + micros
 end
-local function wall_ms()
-local seconds, micros = seconds_and_micros()
-return seconds * 1000 + math.floor(micros / 1000)
-end
-local function digits(number)
-return string.format('%.0f', number)
-end
-local SHARES = 4
-local SHARED = '00000000000000000000000000000000@shared'
-local LIMITS, ENDS = 1e10, 2e10
-local MAX_PERMITS = 100
-local MAX_SHARE_MS = 4e15
-local function terms(token)
-local bare, permits, limit = string.match(token, '^(.*)%%p([1-9]%d*)/([1-9]%d*)$')
-if not bare then return end
-permits, limit = tonumber(permits), tonumber(limit)
-if permits <= math.min(limit, MAX_PERMITS) and limit < 2 ^ 32 then return bare, permits, limit end
+local function without_terms(token)
+return terms(token) and string.match(token, '^(.*)%%p')
 end
 local function end_score(ttl)
-return ENDS + wall_ms() + math.min(tonumber(ttl), MAX_SHARE_MS)
+return score_after(wall_ms(), tonumber(ttl))
 end
 local function permits_in_use()
 return redis.call('ZCOUNT', KEYS[SHARES], '0', '(1e10')
@@ -129,12 +181,15 @@ local least =
 redis.call('ZRANGEBYSCORE', KEYS[SHARES], '1e10', '(2e10', 'WITHSCORES', 'LIMIT', '0', '1')
 least_limit = least[2] and least[2] - LIMITS or math.huge
 end
+local function forget_counts()
+in_use, least_limit = nil, nil
+end
 local function is_full()
 read_counts()
 return in_use >= least_limit
 end
 local function fits(token)
-local _, permits, limit = terms(token)
+local permits, limit = terms(token)
 if not permits then return false end
 read_counts()
 return in_use + permits <= math.min(limit, least_limit)
@@ -145,9 +200,9 @@ return score >= end_score(0) and score
 end
 local function is_entitled(token, value)
 if value == SHARED then return live_score(token) end
-return value == token or value == terms(token)
+return value == token or value == without_terms(token)
 end
-local function free_slot()
+local function take_slot()
 local low, high = 0, in_use
 local probe = high - 1
 while low < high do
@@ -155,45 +210,33 @@ local taken = redis.call('ZCOUNT', KEYS[SHARES], '0', probe)
 if taken > probe then low = probe + 1 else high = probe end
 probe = math.floor((low + high) / 2)
 end
+in_use = in_use + 1
 return low
 end
-local function slot_member(i, token)
-return '#' .. i .. ' ' .. token
-end
-local function enter(token, ttl, set_ttl)
-local _, permits, limit = terms(token)
+local function enter(token, ttl)
 read_counts()
-local ends = digits(end_score(ttl))
-redis.call('ZADD', KEYS[SHARES], ends, token, digits(LIMITS + limit), '<' .. token)
+local ends = end_score(ttl)
+local set_ttl = least_limit == math.huge and covering_ttl(ends, wall_ms())
 if set_ttl then redis.call('PEXPIRE', KEYS[SHARES], set_ttl) end
-least_limit = math.min(least_limit, limit)
-for i = 1, permits do
-redis.call('ZADD', KEYS[SHARES], free_slot(), slot_member(i, token))
-in_use = in_use + 1
-end
+least_limit = math.min(least_limit, add_share(token, ends, take_slot, set_ttl))
 end
 local function leave(token)
-local _, permits = terms(token)
+local permits = terms(token)
 redis.call('ZREM', KEYS[SHARES], token, '<' .. token, slot_member(1, token))
 for i = 2, permits or 1 do redis.call('ZREM', KEYS[SHARES], slot_member(i, token)) end
-in_use, least_limit = nil, nil
+forget_counts()
 end
-local function remove_all()
-redis.call('DEL', KEYS[SHARES])
-in_use, least_limit = 0, math.huge
+local function prolong(token, ttl, score)
+score = score or live_score(token)
+local wanted = end_score(ttl)
+if not score or score >= wanted then return score end
+redis.call('ZADD', KEYS[SHARES], digits(wanted), token)
+return wanted
 end
-local function prolong(token, ttl)
-local score = live_score(token)
-if score and score < end_score(ttl) then
-redis.call('ZADD', KEYS[SHARES], digits(end_score(ttl)), token)
-end
-return score
-end
-local function cover()
-local latest = redis.call('ZRANGE', KEYS[SHARES], '-1', '-1', 'WITHSCORES')[2]
-local left = tonumber(latest or 0) - end_score(0)
-if left < 0 then return end
-local ttl = digits(left + 1)
+local function cover(latest)
+latest = latest or tonumber(redis.call('ZRANGE', KEYS[SHARES], '-1', '-1', 'WITHSCORES')[2] or 0)
+local ttl = covering_ttl(latest, wall_ms())
+if not ttl then return end
 redis.call('PEXPIRE', KEYS[LOCK], ttl)
 redis.call('PEXPIRE', KEYS[SHARES], ttl)
 return ttl
@@ -252,6 +295,40 @@ local function grant(token, ttl, retention, number, was_free)
 redis.call('SET', KEYS[FENCE], number, 'PX', digits(number_ttl(number, ttl, retention)))
 if was_free then return redis.call('SET', KEYS[LOCK], token, 'NX', 'PX', ttl) end
 return redis.call('SET', KEYS[LOCK], token, 'PX', ttl)
+end
+local function hold_share(caller, value, is_holder, admit)
+local number, fault = next_number()
+if fault then return {caller.request, 'fault', fault} end
+local ttl = tonumber(caller.ttl)
+if value ~= SHARED then
+ttl = math.max(ttl, redis.call('PTTL', KEYS[LOCK]))
+if not begin_group(caller.token, value, wall_ms(), ttl) then return {caller.request, 'more'} end
+elseif is_holder then
+prolong(caller.token, ttl)
+else
+enter(caller.token, ttl)
+end
+local outcome, has_granted
+if admit then outcome, has_granted = admit(caller) end
+local fence_ttl = number_ttl(number, cover(), caller.retention)
+redis.call('SET', KEYS[FENCE], number, 'PX', digits(fence_ttl))
+if outcome == 'more' and not has_granted then return {caller.request, 'more'} end
+local reply = {caller.request, 'shared', number}
+local permits = terms(caller.token)
+for i = 1, permits do
+reply[3 + i] = tonumber(redis.call('ZSCORE', KEYS[SHARES], slot_member(i, caller.token)))
+end
+return reply
+end
+local function quiet_group(now_ms)
+if redis.pcall('EXISTS', KEYS[QUEUE]) ~= 0 then return end
+local first =
+redis.pcall('ZRANGEBYSCORE', KEYS[SHARES], '2e10', '+inf', 'WITHSCORES', 'LIMIT', '0', '2')
+if first[1] and tonumber(first[2]) >= score_after(now_ms, 0) then return first end
+end
+local is_quiet = value == SHARED and not caller.proves_rights and quiet_group(wall_ms())
+if is_quiet and (is_holder or fits(caller.token)) then
+return hold_share(caller, value, is_holder)
 end
 local PROVISIONAL_TTL = 1000
 local function parse_entry(member)
@@ -474,38 +551,7 @@ local outcome, has_granted = admit(caller)
 if has_granted then return 'waiter' end
 return outcome == 'more' and 'more' or 'nobody'
 end
-local function begin_group(caller, value, ttl)
-local ms = digits(math.min(ttl, MAX_SHARE_MS))
-local is_taken = redis.call('SET', KEYS[LOCK], value or caller.token, value and 'XX' or 'NX', 'PX', ms)
-if not is_taken then return false end
-redis.call('PEXPIRE', KEYS[SHARES], ms)
-remove_all()
-enter(caller.token, ttl, ms)
-redis.call('SET', KEYS[LOCK], SHARED, 'PX', ms)
-return true
-end
-local function hold_share(caller, value)
-local number, fault = next_number()
-if fault then return {caller.request, 'fault', fault} end
-local ttl = tonumber(caller.ttl)
-if value ~= SHARED then
-ttl = math.max(ttl, redis.call('PTTL', KEYS[LOCK]))
-if not begin_group(caller, value, ttl) then return {caller.request, 'more'} end
-elseif not prolong(caller.token, ttl) then
-enter(caller.token, ttl)
-end
-local outcome, has_granted = admit(caller)
-local fence_ttl = number_ttl(number, cover(), caller.retention)
-redis.call('SET', KEYS[FENCE], number, 'PX', digits(fence_ttl))
-if outcome == 'more' and not has_granted then return {caller.request, 'more'} end
-local reply = {caller.request, 'shared', number}
-local _, permits = terms(caller.token)
-for i = 1, permits do
-reply[3 + i] = tonumber(redis.call('ZSCORE', KEYS[SHARES], slot_member(i, caller.token)))
-end
-return reply
-end
-if is_holder then return hold_share(caller, value) end
+if is_holder then return hold_share(caller, value, true, admit) end
 local function refuse_if_late(request, token)
 local tombstone = redis.pcall('ZSCORE', KEYS[QUEUE], '!' .. token)
 if type(tombstone) == 'table' then
@@ -721,7 +767,7 @@ outcome, has_granted = admit(caller, caller.token)
 if outcome == 'nobody' and not fits(caller.token) then outcome = 'blocked' end
 if has_granted then cover() end
 end
-if outcome == 'me' or outcome == 'nobody' then return hold_share(caller, value) end
+if outcome == 'me' or outcome == 'nobody' then return hold_share(caller, value, false, admit) end
 if outcome == 'more' then
 if ticket then redis.call('PEXPIRE', KEYS[QUEUE], QUEUE_EXTRA_MS) end
 return {caller.request, 'more'}
@@ -732,7 +778,6 @@ if outcome == 'others' then return refuse(caller, ticket, OTHERS, turn_ms) end
 value = value or read(LOCK)
 return refuse(caller, ticket, value, ms_left(value))
 end
-local proves_rights = ARGV[11] == 'prove'
 if proves_rights then
 local function missing(commands, ...)
 for command in string.gmatch(commands, '%a+') do
@@ -782,3 +827,5 @@ previous = given(ARGV[9]),
 suspect = given(ARGV[10]),
 proves_rights = proves_rights,
 })
+end
+return in_general()

@@ -34,19 +34,23 @@ time_s, time_us = tonumber(time[1]), tonumber(time[2])
 end
 return time_s, time_us
 end
+local function wall_ms()
+local seconds, micros = seconds_and_micros()
+return seconds * 1000 + math.floor(micros / 1000)
+end
+local function digits(number)
+number = number + 0
+if number % 1 ~= 0 or number < 0 or number >= 1e15 then return string.format('%.0f', number) end
+if number < 1e9 then return string.format('%d', number) end
+local low = number % 1e9
+return string.format('%d%09d', (number - low) / 1e9, low)
+end
 local function is_ttl(ttl)
 return string.match(ttl, '^[1-9]%d*$') ~= nil
 end
 local function wall_us(ahead)
 local seconds, micros = seconds_and_micros()
 return (seconds + (ahead or 0)) * 1000000 + micros
-end
-local function wall_ms()
-local seconds, micros = seconds_and_micros()
-return seconds * 1000 + math.floor(micros / 1000)
-end
-local function digits(number)
-return string.format('%.0f', number)
 end
 local function raise_lock(lock, ttl)
 local has = redis.call('PTTL', KEYS[lock])
@@ -66,14 +70,20 @@ local SHARED = '00000000000000000000000000000000@shared'
 local LIMITS, ENDS = 1e10, 2e10
 local MAX_PERMITS = 100
 local MAX_SHARE_MS = 4e15
+local function score_after(now_ms, ttl)
+return ENDS + now_ms + (ttl < MAX_SHARE_MS and ttl or MAX_SHARE_MS)
+end
 local function terms(token)
-local bare, permits, limit = string.match(token, '^(.*)%%p([1-9]%d*)/([1-9]%d*)$')
-if not bare then return end
+local permits, limit = string.match(token, '^.*%%p([1-9]%d*)/([1-9]%d*)$')
+if not permits then return end
 permits, limit = tonumber(permits), tonumber(limit)
-if permits <= math.min(limit, MAX_PERMITS) and limit < 2 ^ 32 then return bare, permits, limit end
+if permits <= limit and permits <= MAX_PERMITS and limit < 2 ^ 32 then return permits, limit end
+end
+local function without_terms(token)
+return terms(token) and string.match(token, '^(.*)%%p')
 end
 local function end_score(ttl)
-return ENDS + wall_ms() + math.min(tonumber(ttl), MAX_SHARE_MS)
+return score_after(wall_ms(), tonumber(ttl))
 end
 local function permits_in_use()
 return redis.call('ZCOUNT', KEYS[SHARES], '0', '(1e10')
@@ -86,6 +96,23 @@ local function live_shares(most)
 local now = digits(end_score(0))
 return redis.call('ZRANGEBYSCORE', KEYS[SHARES], now, '+inf', 'WITHSCORES', 'LIMIT', '0', most)
 end
+local function slot_member(i, token)
+return '#' .. i .. ' ' .. token
+end
+local function covering_ttl(ends, now_ms)
+local left = ends - score_after(now_ms, 0)
+if left >= 0 then return digits(left + 1) end
+end
+local function add_share(token, ends, take_slot, set_ttl)
+local permits, limit = terms(token)
+redis.call('ZADD', KEYS[SHARES], digits(ends), token, digits(LIMITS + limit), '<' .. token,
+take_slot and take_slot() or '0', slot_member('1', token))
+if set_ttl then redis.call('PEXPIRE', KEYS[SHARES], set_ttl) end
+for i = 2, permits do
+redis.call('ZADD', KEYS[SHARES], take_slot and take_slot() or i - 1, slot_member(i, token))
+end
+return limit
+end
 local in_use, least_limit
 local function read_counts()
 if in_use then return end
@@ -94,12 +121,15 @@ local least =
 redis.call('ZRANGEBYSCORE', KEYS[SHARES], '1e10', '(2e10', 'WITHSCORES', 'LIMIT', '0', '1')
 least_limit = least[2] and least[2] - LIMITS or math.huge
 end
+local function forget_counts()
+in_use, least_limit = nil, nil
+end
 local function is_full()
 read_counts()
 return in_use >= least_limit
 end
 local function fits(token)
-local _, permits, limit = terms(token)
+local permits, limit = terms(token)
 if not permits then return false end
 read_counts()
 return in_use + permits <= math.min(limit, least_limit)
@@ -110,9 +140,9 @@ return score >= end_score(0) and score
 end
 local function is_entitled(token, value)
 if value == SHARED then return live_score(token) end
-return value == token or value == terms(token)
+return value == token or value == without_terms(token)
 end
-local function free_slot()
+local function take_slot()
 local low, high = 0, in_use
 local probe = high - 1
 while low < high do
@@ -120,49 +150,47 @@ local taken = redis.call('ZCOUNT', KEYS[SHARES], '0', probe)
 if taken > probe then low = probe + 1 else high = probe end
 probe = math.floor((low + high) / 2)
 end
+in_use = in_use + 1
 return low
 end
-local function slot_member(i, token)
-return '#' .. i .. ' ' .. token
-end
-local function enter(token, ttl, set_ttl)
-local _, permits, limit = terms(token)
+local function enter(token, ttl)
 read_counts()
-local ends = digits(end_score(ttl))
-redis.call('ZADD', KEYS[SHARES], ends, token, digits(LIMITS + limit), '<' .. token)
+local ends = end_score(ttl)
+local set_ttl = least_limit == math.huge and covering_ttl(ends, wall_ms())
 if set_ttl then redis.call('PEXPIRE', KEYS[SHARES], set_ttl) end
-least_limit = math.min(least_limit, limit)
-for i = 1, permits do
-redis.call('ZADD', KEYS[SHARES], free_slot(), slot_member(i, token))
-in_use = in_use + 1
-end
+least_limit = math.min(least_limit, add_share(token, ends, take_slot, set_ttl))
 end
 local function leave(token)
-local _, permits = terms(token)
+local permits = terms(token)
 redis.call('ZREM', KEYS[SHARES], token, '<' .. token, slot_member(1, token))
 for i = 2, permits or 1 do redis.call('ZREM', KEYS[SHARES], slot_member(i, token)) end
-in_use, least_limit = nil, nil
+forget_counts()
 end
-local function remove_all()
-redis.call('DEL', KEYS[SHARES])
-in_use, least_limit = 0, math.huge
+local function prolong(token, ttl, score)
+score = score or live_score(token)
+local wanted = end_score(ttl)
+if not score or score >= wanted then return score end
+redis.call('ZADD', KEYS[SHARES], digits(wanted), token)
+return wanted
 end
-local function prolong(token, ttl)
-local score = live_score(token)
-if score and score < end_score(ttl) then
-redis.call('ZADD', KEYS[SHARES], digits(end_score(ttl)), token)
-end
-return score
-end
-local function cover()
-local latest = redis.call('ZRANGE', KEYS[SHARES], '-1', '-1', 'WITHSCORES')[2]
-local left = tonumber(latest or 0) - end_score(0)
-if left < 0 then return end
-local ttl = digits(left + 1)
+local function cover(latest)
+latest = latest or tonumber(redis.call('ZRANGE', KEYS[SHARES], '-1', '-1', 'WITHSCORES')[2] or 0)
+local ttl = covering_ttl(latest, wall_ms())
+if not ttl then return end
 redis.call('PEXPIRE', KEYS[LOCK], ttl)
 redis.call('PEXPIRE', KEYS[SHARES], ttl)
 return ttl
 end
+local function quiet_group(now_ms)
+if redis.pcall('EXISTS', KEYS[QUEUE]) ~= 0 then return end
+local first =
+redis.pcall('ZRANGEBYSCORE', KEYS[SHARES], '2e10', '+inf', 'WITHSCORES', 'LIMIT', '0', '2')
+if first[1] and tonumber(first[2]) >= score_after(now_ms, 0) then return first end
+end
+local refusal = not_primary(QUEUE)
+if refusal then return refusal end
+local admit_waiters
+local function include_admit()
 local FIRST_TICKET = 1e14
 local TOMBSTONES = 8e15
 local LAST_TICKET = '(8e15'
@@ -393,20 +421,48 @@ local outcome, has_granted = admit(caller)
 if has_granted then return 'waiter' end
 return outcome == 'more' and 'more' or 'nobody'
 end
-local refusal = not_primary(QUEUE)
-if refusal then return refusal end
-local value, other_type = read(LOCK)
-local function renew_share(token, ttl)
-if value == SHARED then return {prolong(token, ttl) and 'renewed' or 'gone'} end
+return admit
+end
+local function failure(token, value, other_type)
 if other_type then return {'type', other_type} end
 if value and value ~= token then return {'held', value} end
 return {'gone'}
 end
-local replies = {ARGV[1]}
-for i = 3, #ARGV, 2 do replies[#replies + 1] = renew_share(ARGV[i], ARGV[i + 1]) end
-if value == SHARED then
-admit({})
-local ttl = cover()
-if ttl and ARGV[2] ~= '' then raise_fence(FENCE, digits(ttl + ARGV[2])) end
+local shares, failures = 0, {}
+local function renew_shares(from, to, retention)
+local value, other_type = read(LOCK)
+if value ~= SHARED then
+for i = from, to, 2 do
+shares = shares + 1
+failures[shares] = failure(ARGV[i], value, other_type)
 end
+return
+end
+local first_shares = quiet_group(wall_ms())
+local has_one_share = first_shares and not first_shares[3]
+local is_alone = has_one_share and from == to and first_shares[1] == ARGV[from]
+local score
+for i = from, to, 2 do
+shares = shares + 1
+score = prolong(ARGV[i], ARGV[i + 1], is_alone and tonumber(first_shares[2]))
+if not score then failures[shares] = {'gone'} end
+end
+if not first_shares then
+admit_waiters = admit_waiters or include_admit()
+admit_waiters({})
+end
+local ttl = cover(is_alone and score)
+if ttl and retention ~= '' then raise_fence(FENCE, digits(ttl + retention)) end
+end
+local at = 2
+while ARGV[at] do
+local last = at + 2 * ARGV[at]
+renew_shares(at + 2, last, ARGV[at + 1])
+at = last + 2
+LOCK, FENCE, QUEUE, SHARES = LOCK + 4, FENCE + 4, QUEUE + 4, SHARES + 4
+forget_counts()
+end
+if not next(failures) then return {ARGV[1], 'renewed'} end
+local replies = {ARGV[1]}
+for i = 1, shares do replies[i + 1] = failures[i] or {'renewed'} end
 return replies

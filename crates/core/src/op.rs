@@ -39,7 +39,7 @@ pub enum Op {
     /// does not change its TTL.
     Confirm(Confirm),
     /// Raise the TTL of each lease that its token still holds. Never lowers a TTL, never creates a
-    /// key.
+    /// key. The leases are either all exclusive, or all shares.
     Renew(Vec<RenewRequest>),
     /// If the token holds the lock, hand it to the next waiter, or delete the key if there is none.
     /// Also remove the token from the queue, and hand over a lock that is free.
@@ -313,6 +313,15 @@ pub struct RenewRequest {
     /// If given, the fence key's TTL is raised to outlive `ttl` by this retention. Most renewals
     /// leave the fence key alone, which saves a key and two commands.
     pub retention: Option<Retention>,
+}
+
+impl RenewRequest {
+    /// Splits renewals wherever the lock changes, and yields each part with its lock. A node
+    /// renews the shares of one part together.
+    pub fn by_lock(leases: &[Self]) -> impl Iterator<Item = (&LockKey, &[Self])> {
+        let parts = leases.chunk_by(|one, other| one.key == other.key);
+        parts.filter_map(|part| Some((&part.first()?.key, part)))
+    }
 }
 
 /// A time after a release in which no waiter gets the lock.

@@ -28,14 +28,15 @@ impl Table {
     ) -> (Reply, Vec<Notification>) {
         self.sweep_if_grown(at);
         match op {
-            Op::Renew(_) if op.is_of_share() => match op.first_key() {
-                Some(key) => self.step(key, |row| row.apply(at, present, op)),
-                None => (Reply::Renewed(Vec::new()), Vec::new()),
-            },
             Op::Renew(leases) => {
-                let renew =
-                    |lease: &RenewRequest| self.step(&lease.key, |row| row.renew(at, lease));
-                (Reply::Renewed(leases.iter().map(renew).collect()), Vec::new())
+                let mut sent = Vec::new();
+                let mut answers = Vec::with_capacity(leases.len());
+                for (key, leases) in RenewRequest::by_lock(leases) {
+                    answers.extend(
+                        self.step(key, |row| row.renew_all(at, present, leases, &mut sent)),
+                    );
+                }
+                (Reply::Renewed(answers), sent)
             }
             Op::Poll(polls) => {
                 let poll = |poll: &Poll| self.step(&poll.key, |row| row.poll(at, poll));

@@ -52,38 +52,32 @@ func (p pipeline) evalInBatches(ctx context.Context, calls []*call) {
 }
 
 func inBatches(calls []*call) []*call {
-	var groups [][]*call
-	newest := map[wire.BatchKind]int{}
+	var batches []*call
+	newest := map[wire.BatchKind]*call{}
 	for _, member := range calls {
-		kind, canBatch := wire.BatchKindOf(member.request.body)
+		body := member.request.body
+		kind, canBatch := wire.BatchKindOf(body)
 		if !canBatch || member.proves {
-			groups = append(groups, []*call{member})
+			batches = append(batches, member)
 			continue
 		}
-		i, exists := newest[kind]
-		if !exists || len(groups[i]) == wire.MaxBatch {
-			i = len(groups)
-			newest[kind] = i
-			groups = append(groups, nil)
+		open := newest[kind]
+		if open == nil || !open.batch.HasRoomFor(body) {
+			open = &call{}
+			newest[kind] = open
+			batches = append(batches, open)
 		}
-		groups[i] = append(groups[i], member)
+		open.members = append(open.members, member)
+		open.batch = append(open.batch, body)
 	}
-	batches := make([]*call, len(groups))
-	for i, members := range groups {
-		batches[i] = newBatch(members)
+	for i, batch := range batches {
+		if len(batch.members) == 1 {
+			batches[i] = batch.members[0]
+		} else if batch.members != nil {
+			batch.script = batch.batch.Script()
+		}
 	}
 	return batches
-}
-
-func newBatch(members []*call) *call {
-	if len(members) == 1 {
-		return members[0]
-	}
-	batch := make(wire.Batch, len(members))
-	for i, member := range members {
-		batch[i] = member.request.body
-	}
-	return &call{members: members, batch: batch, script: batch.Script()}
 }
 
 // split decodes the reply to a batch, and gives each member its answer.

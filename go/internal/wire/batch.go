@@ -26,7 +26,7 @@ func BatchKindOf(request Request) (kind BatchKind, canBatch bool) {
 		kind.otherLibraries = r.OtherLibraries
 		return kind, !r.IsShare && r.WaiterInfo.Ticket == "" && r.WaiterInfo.Backdate == 0 && r.WaiterInfo.Suspect == ""
 	case Renew:
-		return BatchKind{script: RenewScript, ttl: r.TTL, withFence: r.WithFence}, !r.IsShare
+		return BatchKind{script: r.Script(), ttl: r.TTL, withFence: r.WithFence || r.IsShare}, true
 	case Release:
 		kind = BatchKind{script: ReleaseBatchScript, entryEnd: strings.TrimPrefix(r.Entry, r.Token)}
 		kind.otherLibraries = r.OtherLibraries
@@ -52,6 +52,9 @@ func (b Batch) Encode() Call {
 	kind := b.kind()
 	if kind.script == RenewScript {
 		return b.encodeRenewals()
+	}
+	if kind.script == ShareRenewScript {
+		return b.encodeRenewalsOfShares()
 	}
 	keys := make([]string, 3*len(b))
 	locks, queues, fences := keys[:len(b)], keys[len(b):], keys[2*len(b):]
@@ -100,6 +103,43 @@ func (b Batch) encodeRenewals() Call {
 	return scriptCall(RenewScript, keys, args)
 }
 
+// encodeRenewalsOfShares names a lock once for all its shares that follow each other.
+func (b Batch) encodeRenewalsOfShares() Call {
+	ttl, retention := millis(b.kind().ttl), millis(FenceRetention)
+	keys := make([]string, 0, 4*len(b))
+	args := make([]string, 0, 4*len(b))
+	for len(b) > 0 {
+		count := 1
+		for count < len(b) && b[count].Key() == b[0].Key() {
+			count++
+		}
+		keys = append(keys, b[0].(Renew).all()...)
+		args = append(args, strconv.Itoa(count), retention)
+		for _, member := range b[:count] {
+			args = append(args, member.(Renew).Token, ttl)
+		}
+		b = b[count:]
+	}
+	return scriptCall(ShareRenewScript, keys, args)
+}
+
+// HasRoomFor reports whether the batch can take a further request of its kind.
+func (b Batch) HasRoomFor(request Request) bool {
+	if len(b) >= MaxBatch {
+		return false
+	}
+	if request.Script() != ShareRenewScript {
+		return true
+	}
+	key, ofLock := request.Key(), 0
+	for _, member := range b {
+		if member.Key() == key {
+			ofLock++
+		}
+	}
+	return ofLock < maxSharesOfALock
+}
+
 // Decode returns an answer for each member. Members that the reply does not mention have succeeded, and share one
 // answer. A part of the reply that cannot be matched to a member fails the whole batch, since skipping it could turn a
 // failure into a success.
@@ -111,11 +151,12 @@ func (b Batch) Decode(number string, reply any) ([]*Answer, error) {
 	parts = parts[1:]
 	script := b.Script()
 	usual := &Answer{Kind: script.usual}
+	renews := script == RenewScript || script == ShareRenewScript
 	switch {
-	case script == RenewScript && len(parts) == 1 && parts[0] == string(Renewed):
+	case renews && len(parts) == 1 && parts[0] == string(Renewed):
 		usual.Kind = Renewed
 		parts = nil
-	case script == RenewScript && len(parts) != len(b):
+	case renews && len(parts) != len(b):
 		return nil, ErrStrayReply
 	case script == AcquireBatchScript && len(parts) > 0:
 		usual.FencingToken = flatten(parts[0]).Number(0)
@@ -124,7 +165,7 @@ func (b Batch) Decode(number string, reply any) ([]*Answer, error) {
 	answers := slices.Repeat([]*Answer{usual}, len(b))
 	for i, part := range parts {
 		fields := flatten(part)
-		if script != RenewScript {
+		if !renews {
 			i = int(fields.Number(0)) - 1
 			if i < 0 || i >= len(b) {
 				return nil, ErrStrayReply
@@ -139,3 +180,7 @@ func (b Batch) Decode(number string, reply any) ([]*Answer, error) {
 
 // MaxBatch is the most requests in one batch. It keeps a script well below a millisecond.
 const MaxBatch = 64
+
+// maxSharesOfALock is the most shares of one lock that a batch renews. It keeps the scripts short at a lock with
+// thousands of readers.
+const maxSharesOfALock = 8

@@ -91,12 +91,7 @@ type Renew struct {
 
 func (r Renew) Script() *Script { return r.choose(RenewScript, ShareRenewScript) }
 
-func (r Renew) Encode(bool) Call {
-	if r.IsShare {
-		return newCall(ShareRenewScript, r.all(), millis(FenceRetention), r.Token, millis(r.TTL))
-	}
-	return Batch{r}.encodeRenewals()
-}
+func (r Renew) Encode(bool) Call { return Batch{r}.Encode() }
 
 // Release removes a lock token from a lock and its queue.
 type Release struct {

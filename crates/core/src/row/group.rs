@@ -1,4 +1,4 @@
-//! The sorted set of a group of shares. `lib/shares.lua` describes its members.
+//! The sorted set of a group of shares. `lib/share_set.lua` describes its members.
 
 use std::time::Duration;
 

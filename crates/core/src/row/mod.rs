@@ -208,7 +208,7 @@ impl Row {
                 Some(self.acquire_share(at, token, *ttl, waiter_info.as_ref(), outbox))
             }
             Op::Resume { token, ttl, .. } => Some(self.resume_share(at, token, *ttl, outbox)),
-            Op::Renew(leases) => Some(self.renew_shares(at, leases, outbox)),
+            Op::Renew(leases) => Some(Reply::Renewed(self.renew_shares(at, leases, outbox))),
             Op::Release { token, entries, leave_tombstone, timeouts, .. } => {
                 let leaver = Leaver {
                     token,
@@ -224,6 +224,26 @@ impl Row {
             }
             _ => None,
         }
+    }
+
+    /// Carries out the part of an [`Op::Renew`] that concerns this lock. A renewal of shares may
+    /// admit waiters, so the caller must deliver the notifications that are added to `sent`.
+    pub fn renew_all(
+        &mut self,
+        at: NodeTime,
+        present: &dyn Fn(&Channel) -> bool,
+        leases: &[RenewRequest],
+        sent: &mut Vec<Notification>,
+    ) -> Vec<RenewalAnswer> {
+        if leases.iter().all(|lease| lease.token.share().is_none()) {
+            return leases.iter().map(|lease| self.renew(at, lease)).collect();
+        }
+        self.expire(at);
+        let mut outbox =
+            Outbox { most: MAX_SERVED, policy: Policy::default(), present, sent: Vec::new() };
+        let answers = self.renew_shares(at, leases, &mut outbox);
+        sent.append(&mut outbox.sent);
+        answers
     }
 
     /// Raises the TTL if the token holds the whole lock. Never lowers it, never creates a key.

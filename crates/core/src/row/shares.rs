@@ -155,7 +155,7 @@ impl Row {
         at: NodeTime,
         leases: &[RenewRequest],
         outbox: &mut Outbox<'_>,
-    ) -> Reply {
+    ) -> Vec<RenewalAnswer> {
         if !self.is_shared() {
             let answer = |lease: &RenewRequest| match &self.lock {
                 Some(stored) if !holds(stored, &lease.token) => {
@@ -163,7 +163,7 @@ impl Row {
                 }
                 _ => RenewalAnswer::Gone,
             };
-            return Reply::Renewed(leases.iter().map(answer).collect());
+            return leases.iter().map(answer).collect();
         }
         let renew = |lease: &RenewRequest| {
             let is_held = self.prolong(at, lease.token.as_str(), lease.ttl.as_millis());
@@ -175,7 +175,7 @@ impl Row {
         if let Some((ttl_ms, retention)) = self.cover(at).zip(retention) {
             raise(self.fence.as_mut(), at, ttl_ms + retention.as_millis());
         }
-        Reply::Renewed(answers)
+        answers
     }
 
     /// Releases a share. Returns `None` if the lock is held neither by a group nor by the writer

@@ -2,9 +2,9 @@
 
 use super::word::CallWord::{self, Bytes, Fence, Member, Negative, Number, Queue, Report, Shares};
 use crate::{
-    Confirm, ForceRelease, Inspect, Inspection, MARKER_KEY, MarkerCheck, MarkerMode, Op, Poll,
-    ReadRecord, RecordName, RenewRequest, ReplicaHistory, Retention, TouchReceipt, Ttl, WaiterInfo,
-    WriteRecord, wire,
+    Confirm, ForceRelease, Inspect, Inspection, LockKey, MARKER_KEY, MarkerCheck, MarkerMode, Op,
+    Poll, ReadRecord, RecordName, RenewRequest, ReplicaHistory, Retention, TouchReceipt, Ttl,
+    WaiterInfo, WriteRecord, wire,
 };
 
 /// A callback that receives the next keys or arguments of a request.
@@ -18,9 +18,14 @@ pub(super) const KEYS_OF_CHECK: [CallWord<'static>; 2] =
 /// lock's key comes first, since a proxy sends a script to the server of its first key.
 pub(super) fn keys(op: &Op, add: WordSink<'_>) {
     match op {
+        Op::Renew(leases) if op.is_of_share() => {
+            for (key, _) in RenewRequest::by_lock(leases) {
+                add(&keys_of_group(key));
+            }
+        }
         _ if op.is_of_share() || matches!(op, Op::Inspect(_)) => {
             if let Some(key) = op.first_key() {
-                add(&[key.into(), Fence(key), Queue(key), Shares(key)]);
+                add(&keys_of_group(key));
             }
         }
         Op::Acquire { key, .. }
@@ -53,6 +58,10 @@ pub(super) fn keys(op: &Op, add: WordSink<'_>) {
             add(&KEYS_OF_CHECK);
         }
     }
+}
+
+fn keys_of_group(key: &LockKey) -> [CallWord<'_>; 4] {
+    [key.into(), Fence(key), Queue(key), Shares(key)]
 }
 
 /// Lists the op's own arguments, without the request number and those of a marker check. If
@@ -144,10 +153,13 @@ pub(super) fn of_op(op: &Op, proves_rights: bool, add: WordSink<'_>) {
         Op::TouchReceipt(TouchReceipt { ttl, .. }) => add(&[ttl.into()]),
         Op::ReadRecord(_) | Op::Clock => {}
         Op::Renew(leases) if op.is_of_share() => {
-            add(&[leases.iter().filter_map(|lease| lease.retention).max().into()]);
-            leases
-                .iter()
-                .for_each(|RenewRequest { token, ttl, .. }| add(&[token.into(), ttl.into()]));
+            for (_, shares) in RenewRequest::by_lock(leases) {
+                let retention = shares.iter().filter_map(|share| share.retention).max();
+                add(&[Number(shares.len() as u64), retention.into()]);
+                for RenewRequest { token, ttl, .. } in shares {
+                    add(&[token.into(), ttl.into()]);
+                }
+            }
         }
         Op::Renew(leases) => {
             let shared = |lease: &RenewRequest| (lease.ttl, lease.retention);

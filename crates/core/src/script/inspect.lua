@@ -35,7 +35,7 @@ end
 local function permits_between(min, max)
   local sum = 0
   for _, token in ipairs(redis.call('ZRANGEBYSCORE', KEYS[SHARES], min, max)) do
-    local _, permits = terms(token)
+    local permits = terms(token)
     sum = sum + (permits or 0)
   end
   return sum

@@ -11,12 +11,13 @@
 require 'lib/primary'
 require 'lib/rights'
 require 'lib/hold_share'
+require 'lib/group'
 
 local caller = {request = ARGV[1], token = ARGV[2], ttl = ARGV[3], retention = ARGV[4]}
 local refusal = ARGV[5] == 'prove' and missing_rights(true) or not_primary(QUEUE)
 if refusal then return refusal end
 local value, other_type = read(LOCK)
-if is_entitled(caller.token, value) then return hold_share(caller, value) end
+if is_entitled(caller.token, value) then return hold_share(caller, value, true, admit) end
 if other_type then return {caller.request, 'type', other_type, redis.call('PTTL', KEYS[LOCK])} end
 if not value or value == SHARED then return {caller.request, 'free'} end
 return {caller.request, 'held', value, redis.call('PTTL', KEYS[LOCK])}

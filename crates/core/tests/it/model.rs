@@ -62,7 +62,16 @@ impl Model {
             | Op::ForceRelease(ForceRelease { key, .. })
             | Op::Inspect(Inspect { key, .. }) => self.row(key).apply(at, &present, op),
             Op::Renew(leases) if op.is_of_share() => {
-                self.row(&leases[0].key).apply(at, &present, op)
+                let mut answers = Vec::new();
+                let mut notifications = Vec::new();
+                for part in leases.chunk_by(|one, other| one.key == other.key) {
+                    let alone = Op::Renew(part.to_vec());
+                    let (reply, sent) = self.row(&part[0].key).apply(at, &present, &alone);
+                    let Reply::Renewed(of_part) = reply else { unreachable!("{reply:?}") };
+                    answers.extend(of_part);
+                    notifications.extend(sent);
+                }
+                (Reply::Renewed(answers), notifications)
             }
             Op::Renew(leases) => {
                 let renew = leases.iter().map(|l| self.row(&l.key).renew(at, l));

@@ -132,8 +132,9 @@ fn ask_for_each_lock<B: Batch>(
 /// connection forms.
 ///
 /// Such errors arise if the user lacks permission for one key, if the keys are in several slots or
-/// are migrating, or if a proxy cannot reach the server of the first key. A script for a single
-/// lock may also be sent in a different form, which the server may accept.
+/// are migrating, if a proxy cannot reach the server of the first key, or if one lock's data is
+/// damaged. A script for a single lock may also be sent in a different form, which the server may
+/// accept.
 pub(super) fn may_concern_some(error: &NodeError) -> bool {
     use NodeErrorKind as Kind;
     matches!(
@@ -143,5 +144,6 @@ pub(super) fn may_concern_some(error: &NodeError) -> bool {
             | Kind::Migrating
             | Kind::UnknownCommand
             | Kind::Refused
+            | Kind::UnfitStore
     )
 }

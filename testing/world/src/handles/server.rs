@@ -430,7 +430,7 @@ impl Server {
 
     /// The lock tokens of the shares that have not ended, whatever the lock's own key holds.
     pub(crate) fn shares(&self, lock: impl AsRef<[u8]>) -> Vec<String> {
-        /// `lib/shares.lua` adds this to the end of a share, in milliseconds.
+        /// `lib/share_set.lua` adds this to the end of a share, in milliseconds.
         const ENDS: f64 = 2e10;
         let now = ENDS + (self.state().wall_us() / 1_000) as f64;
         let members = self.members(wire::shares_key(&lock_key(lock))).into_iter();

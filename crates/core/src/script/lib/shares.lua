@@ -1,35 +1,14 @@
--- A group of shares that holds the lock.
---
--- The lock's key then has the value SHARED, which excludes everybody else. The token of a share ends
--- in "%pPERMITS/LIMIT". The shares are in one sorted set, with three ranges of scores:
---
---   score                  member
---   a slot, from 0         "#I TOKEN", for each of its permits
---   LIMITS + its limit     "<TOKEN"
---   ENDS + its end (ms)    "TOKEN"
---
--- The set of shares is valid only while the lock's key has the value SHARED. Both keys expire with
--- the share that ends last.
-require 'lib/keys'
+-- Reading the set of shares, which lib/share_set describes.
 require 'lib/time'
+require 'lib/terms'
 
-local SHARES = 4 -- the index of the set in KEYS
-local SHARED = '00000000000000000000000000000000@shared'
-local LIMITS, ENDS = 1e10, 2e10
-local MAX_PERMITS = 100
-local MAX_SHARE_MS = 4e15 -- so that each end is exact
-
--- Splits a share's token into the token without its suffix, the permits and the limit. Returns
--- nothing for other tokens.
-local function terms(token)
-  local bare, permits, limit = string.match(token, '^(.*)%%p([1-9]%d*)/([1-9]%d*)$')
-  if not bare then return end
-  permits, limit = tonumber(permits), tonumber(limit)
-  if permits <= math.min(limit, MAX_PERMITS) and limit < 2 ^ 32 then return bare, permits, limit end
+-- The token of the writer that would downgrade to this share.
+local function without_terms(token)
+  return terms(token) and string.match(token, '^(.*)%%p')
 end
 
 local function end_score(ttl)
-  return ENDS + wall_ms() + math.min(tonumber(ttl), MAX_SHARE_MS)
+  return score_after(wall_ms(), tonumber(ttl))
 end
 
 local function permits_in_use()

@@ -107,9 +107,14 @@ pub fn read(op: &Op, request: u64, answer: Answer) -> Result<Reply, Misread> {
 /// Parses the one-string reply of a script's fast path. `rest` is what follows the request number.
 fn common(op: &Op, rest: &[u8]) -> Option<Reply> {
     match (op, rest) {
-        _ if op.is_of_share() => None,
-        (Op::Acquire { proposal: None, .. }, [b' ', fencing_token @ ..]) => {
-            FencingToken::parse(fencing_token).map(Reply::Granted)
+        (Op::Acquire { token, proposal: None, .. }, [b' ', fencing_token @ ..]) => {
+            let fencing_token = FencingToken::parse(fencing_token)?;
+            Some(match token.share() {
+                Some(share) => {
+                    Reply::Shared { fencing_token, slots: (0..share.permits()).collect() }
+                }
+                None => Reply::Granted(fencing_token),
+            })
         }
         (Op::Release { token, .. }, []) => Some(released(token)),
         _ => None,

@@ -168,6 +168,16 @@ fn a_short_reply_means_the_same_as_the_long_one() {
     }
 }
 
+#[test]
+fn a_short_grant_of_a_share_has_the_first_slots() {
+    let mut op = acquire();
+    if let Op::Acquire { token, .. } = &mut op {
+        *token = crate::wire::share_token(token, crate::Share::new(3, 5).unwrap());
+    }
+    let expected = Reply::Shared { fencing_token: fencing_token(5), slots: vec![0, 1, 2] };
+    assert_eq!(read(&op, 7, Answer::Bytes("7 5".into())), Ok(expected));
+}
+
 /// Every reply that any op may give, and which of [`ops`] may be given it.
 #[test]
 fn each_op_takes_the_forms_of_its_own_script_and_no_others() {

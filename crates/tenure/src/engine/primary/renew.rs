@@ -1,9 +1,9 @@
 //! Renews leases at one primary, in the background and on request of their holders.
 //!
-//! The table says which leases are due. One script renews up to 128 of them, or 8 shares of one
-//! lock. The node's answer moves the deadline in the cell that the guard reads, or ends the lease.
+//! The table says which leases are due. One script renews up to 128 exclusive leases, or 64 shares.
+//! The node's answer moves the deadline in the cell that the guard reads, or ends the lease.
 
-use std::{rc::Rc, time::Duration};
+use std::{mem, rc::Rc, time::Duration};
 
 use tenure_core::{LockKey, RenewRequest, Timestamp, Ttl};
 
@@ -27,22 +27,16 @@ impl PrimaryProtocol {
     /// Renews leases and reports losses, for as long as the engine runs.
     pub(super) async fn renew_leases(self: Rc<Self>) {
         loop {
-            let mut due = self.leases.next_due(&self.context.timers).await;
-            // Group the renewals, since one script renews either exclusive locks, or the shares of
-            // a single lock.
-            due.sort_by_cached_key(|renewal| shared_lock(renewal).cloned());
-            for alike in due.chunk_by(|one, other| shared_lock(one) == shared_lock(other)) {
-                let are_shares = alike.first().and_then(shared_lock).is_some();
-                for renewals in alike.chunks(if are_shares { MAX_SHARES } else { MAX_IN_A_BATCH }) {
-                    let batch = RenewalBatch {
-                        primary: Rc::clone(&self),
-                        sent: clock::now(),
-                        moves: self.moves.get(),
-                        _open: self.pace.begin_batch(),
-                    };
-                    task::spawn(batch::ask(Rc::clone(&self.node), batch, renewals.to_vec()));
-                    self.pace.pause(&self.context.timers).await;
-                }
+            let due = self.leases.next_due(&self.context.timers).await;
+            for renewals in in_batches(due) {
+                let batch = RenewalBatch {
+                    primary: Rc::clone(&self),
+                    sent: clock::now(),
+                    moves: self.moves.get(),
+                    _open: self.pace.begin_batch(),
+                };
+                task::spawn(batch::ask(Rc::clone(&self.node), batch, renewals));
+                self.pace.pause(&self.context.timers).await;
             }
         }
     }
@@ -158,12 +152,32 @@ impl Renewing for PrimaryProtocol {
     }
 }
 
-/// The lock of a renewal, if it is for a share.
-fn shared_lock((_, renewal): &LeaseRenewal) -> Option<&LockKey> {
-    renewal.token.share().map(|_| &renewal.key)
+/// Divides renewals among scripts. A script renews either exclusive leases or shares, and the
+/// shares of one lock follow each other.
+fn in_batches(due: Vec<LeaseRenewal>) -> Vec<Vec<LeaseRenewal>> {
+    let (mut shares, exclusive): (Vec<_>, Vec<_>) =
+        due.into_iter().partition(|(_, renewal)| renewal.token.share().is_some());
+    shares.sort_by(|(_, one), (_, other)| one.key.cmp(&other.key));
+    let mut batches: Vec<_> = exclusive.chunks(MAX_IN_A_BATCH).map(<[_]>::to_vec).collect();
+    let mut batch = Vec::new();
+    for of_lock in shares.chunk_by(|(_, one), (_, other)| one.key == other.key) {
+        for (index, part) in of_lock.chunks(MAX_SHARES_OF_A_LOCK).enumerate() {
+            if index > 0 || batch.len() + part.len() > MAX_SHARES {
+                batches.push(mem::take(&mut batch));
+            }
+            batch.extend_from_slice(part);
+        }
+    }
+    if !batch.is_empty() {
+        batches.push(batch);
+    }
+    batches
 }
 
-/// The most shares that one script renews. A share takes several times as long as an exclusive
-/// lock. Every fiftieth script also collects garbage for about 0.6 ms, and should still end within
-/// 1 ms.
-const MAX_SHARES: usize = 8;
+/// The most shares that one script renews. A share takes two or three times as long as an exclusive
+/// lease, so a full batch blocks a server for about 0.4 ms too.
+const MAX_SHARES: usize = 64;
+
+/// The most shares of one lock in a script. Every fiftieth script also collects garbage for about
+/// 0.6 ms, and at a lock with thousands of readers should still end within 1 ms.
+const MAX_SHARES_OF_A_LOCK: usize = 8;

@@ -252,17 +252,16 @@ fn carry_out(op: &Op, table: &StoredTable<'_>) -> Result<(Reply, Vec<Notificatio
             (Reply::Checked { eligibility, reply: Box::new(reply) }, notifications)
         }
         Op::Renew(leases) => {
-            // A renewal of shares concerns only one lock, so apply it to that row. It may admit
-            // waiters, but they get their fencing tokens only when they confirm, so `with_grant` is
-            // not needed.
-            if op.is_of_share()
-                && let Some(key) = op.first_key()
-            {
-                return table.with(key, |row| row.apply(at, table.present, op));
+            // A renewal of shares may admit waiters, but they get their fencing tokens only when
+            // they confirm, so `with_grant` is not needed.
+            let mut sent = Vec::new();
+            let mut answers = Vec::with_capacity(leases.len());
+            for (key, leases) in RenewRequest::by_lock(leases) {
+                answers.extend(
+                    table.with(key, |row| row.renew_all(at, table.present, leases, &mut sent))?,
+                );
             }
-            let renew = |lease: &RenewRequest| table.with(&lease.key, |row| row.renew(at, lease));
-            let answers = leases.iter().map(renew).collect::<Result<_, _>>()?;
-            (Reply::Renewed(answers), Vec::new())
+            (Reply::Renewed(answers), sent)
         }
         Op::Poll(polls) => {
             let mut answers = Vec::with_capacity(polls.len());
