@@ -40,6 +40,7 @@ pub(super) const JOBS: &[Job] = &[
             "the_rule_for_ttls_holds_for_other_settings",
             "a_head_that_runs_is_never_passed",
             "keeps_its_rate_while_callers_give_up",
+            "read_locks_of_many_keys_need_few_scripts",
         ],
         except: None,
         is_random: false,

@@ -8,9 +8,11 @@ use tenure_core::{
 };
 use tenure_testkit::ServerKind;
 
+use crate::node::Calls;
+
 /// How often each form of reply and of message occurred.
 #[derive(Debug, Default)]
-pub(crate) struct Forms(BTreeMap<&'static str, usize>);
+pub(crate) struct Forms(BTreeMap<String, usize>);
 
 impl Forms {
     /// Counts a reply and its messages.
@@ -123,14 +125,13 @@ impl Forms {
         }
     }
 
-    fn add(&mut self, form: &'static str) {
-        *self.0.entry(form).or_default() += 1;
+    pub(crate) fn add(&mut self, form: &str) {
+        *self.0.entry(form.to_owned()).or_default() += 1;
     }
 
-    /// Counts a batch that was granted as a whole, from the `INFO commandstats` of its script.
-    pub(crate) fn count_batch(&mut self, statistics: &str) {
-        let has_called = |command: &str| statistics.contains(&format!("cmdstat_{command}:"));
-        if has_called("set") && !has_called("getrange") {
+    /// Counts a batch that was granted as a whole, from the commands of its script.
+    pub(crate) fn count_batch(&mut self, calls: &Calls) {
+        if calls.of("set") > 0 && calls.of("getrange") == 0 {
             // A batch that takes its locks one by one reads each with GETRANGE.
             self.add(FREE_BATCH);
         }
@@ -140,7 +141,7 @@ impl Forms {
     /// often.
     pub(crate) fn assert_often(&self, forms: &[&str], kind: ServerKind) {
         for form in forms {
-            let seen = self.0.get(form).copied().unwrap_or_default();
+            let seen = self.0.get(*form).copied().unwrap_or_default();
             assert!(seen > 20, "{kind}: only {seen} times {form:?}: {self:#?}");
         }
     }

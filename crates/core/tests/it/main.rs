@@ -8,6 +8,7 @@
     reason = "the helpers of tests fail as the tests do"
 )]
 
+mod denial;
 mod fairness;
 mod forms;
 mod histories;
@@ -18,4 +19,5 @@ mod mutants;
 mod node;
 mod property;
 mod scripts;
+mod share_paths;
 mod steps;

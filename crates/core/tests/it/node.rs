@@ -39,6 +39,54 @@ impl fmt::Debug for Seen {
     }
 }
 
+/// The commands that scripts have called since the server's statistics were reset.
+#[derive(Debug)]
+pub(crate) struct Calls {
+    by_name: BTreeMap<String, usize>,
+    /// How many calls the server has refused to run.
+    pub(crate) rejected: usize,
+}
+
+impl Calls {
+    /// The commands to send before and after a script. [`Calls::read`] takes the second's reply.
+    pub(crate) fn commands() -> [Command; 2] {
+        [["CONFIG", "RESETSTAT"], ["INFO", "commandstats"]]
+            .map(|words| words.map(Vec::from).to_vec())
+    }
+
+    pub(crate) fn read(statistics: &Value) -> Self {
+        let mut calls = Self { by_name: BTreeMap::new(), rejected: 0 };
+        for line in statistics.text().unwrap().lines() {
+            let Some((name, fields)) =
+                line.strip_prefix("cmdstat_").and_then(|it| it.split_once(':'))
+            else {
+                continue;
+            };
+            let field = |name| -> usize {
+                fields
+                    .split(',')
+                    .find_map(|field| field.strip_prefix(name))
+                    .unwrap()
+                    .parse()
+                    .unwrap()
+            };
+            if name != "evalsha" && !name.starts_with("config") {
+                calls.by_name.insert(name.to_owned(), field("calls="));
+                calls.rejected += field("rejected_calls=");
+            }
+        }
+        calls
+    }
+
+    pub(crate) fn of(&self, command: &str) -> usize {
+        self.by_name.get(command).copied().unwrap_or_default()
+    }
+
+    pub(crate) fn total(&self) -> usize {
+        self.by_name.values().sum()
+    }
+}
+
 /// A server, and a connection to it.
 pub(crate) struct Node {
     pub(crate) server: Server,

@@ -10,10 +10,12 @@ use tenure_core::script::{Batch, Call};
 use tenure_core::{LockKey, MARKER_KEY, Notification, Op, ServerIdentity};
 use tenure_testkit::{ServerKind, Value, is_soak, scale, soak_seed};
 
+use crate::denial;
 use crate::forms::{FORMS, FORMS_OF_OVERLOAD, FORMS_OF_SHARES, FREE_BATCH, Forms};
 use crate::listeners::{Listeners, Received};
 use crate::model::Model;
-use crate::node::{self, Command, Node};
+use crate::node::{self, Calls, Command, Node};
+use crate::share_paths::{self, FORMS_OF_QUIET_LOCKS, Snapshot};
 use crate::steps::{Listen, MarkerStep, Part, Step, busy, locks, overload, sequences, shares};
 
 /// Few enough for an unoptimized build. The long runs below also reach every rare form of reply.
@@ -28,6 +30,7 @@ fn each_kind_of_server_matches_the_model() {
 fn shares_match_the_model_on_any_server() {
     compare(ServerKind::any(), &shares::sequences(), 60);
     compare(ServerKind::any(), &shares::busy_sequences(), 20);
+    compare(ServerKind::any(), &shares::quiet_sequences(), 20);
 }
 
 #[test]
@@ -53,6 +56,14 @@ fn every_form_of_reply_matches_the_model() {
 fn shares_match_the_model() {
     for kind in kinds_or(ServerKind::Redis70) {
         compare(kind, &shares::sequences(), scale(700, 3_000)).assert_often(&FORMS_OF_SHARES, kind);
+    }
+}
+
+#[test]
+fn the_fast_paths_of_shares_match_the_model() {
+    for kind in kinds_or(ServerKind::Redis88) {
+        compare(kind, &shares::quiet_sequences(), scale(1_500, 6_000))
+            .assert_often(&FORMS_OF_QUIET_LOCKS, kind);
     }
 }
 
@@ -157,6 +168,8 @@ struct Pair<'a> {
     identity: ServerIdentity,
     model: Model,
     forms: Forms,
+    /// Whether a script was denied a command, after which the server may differ from the model.
+    has_diverged: bool,
 }
 
 impl<'a> Pair<'a> {
@@ -165,7 +178,15 @@ impl<'a> Pair<'a> {
         let locks = locks();
         let identity = node.identity();
         let model = Model::new(&locks, identity.clone());
-        Self { node, listeners, locks, identity, model, forms: Forms::default() }
+        Self {
+            node,
+            listeners,
+            locks,
+            identity,
+            model,
+            forms: Forms::default(),
+            has_diverged: false,
+        }
     }
 
     /// Runs the steps on a new node and on a new model.
@@ -173,9 +194,13 @@ impl<'a> Pair<'a> {
         self.node.reset();
         self.model = Model::new(&self.locks, self.identity.clone());
         self.listeners.restore();
+        self.has_diverged = false;
         for (number, step) in (1..).zip(steps) {
             self.take(step)
                 .map_err(|difference| format!("step {number}, {step:?}: {difference}"))?;
+            if self.has_diverged {
+                break;
+            }
         }
         Ok(())
     }
@@ -186,6 +211,7 @@ impl<'a> Pair<'a> {
         let mut commands = Vec::new();
         match step {
             Step::Ask(op) => return self.ask(op),
+            Step::Denied(command, op) => return self.ask_without(command, op),
             Step::Batch(ops) => return self.ask_all(ops),
             Step::Again(op) => return self.ask(&self.model.again(op)),
             Step::Listen(change) => self.listen(*change),
@@ -222,12 +248,27 @@ impl<'a> Pair<'a> {
     fn ask(&mut self, op: &Op) -> Result<(), String> {
         let at = self.node.now();
         let before = self.model.before(at, op);
+        let snapshot = op.is_of_share().then(|| self.snapshot());
         let (expected, notifications) = self.model.ask(at, op);
         let (request, command) = self.node.request(op);
-        let mark = self.listeners.mark();
-        let (mut replies, looked) = self.send(vec![command, mark]);
+        let [reset, statistics] = Calls::commands();
+        let mut commands = vec![command, self.listeners.mark()];
+        if snapshot.is_some() {
+            commands.insert(1, statistics);
+            commands.insert(0, reset);
+        }
+        let (mut replies, looked) = self.send(commands);
         let published = self.listeners.published();
-        let reply = node::read(op, request, replies.remove(0))?;
+        let reply = node::read(op, request, replies.remove(usize::from(snapshot.is_some())))?;
+        if let Some(snapshot) = snapshot {
+            let calls = Calls::read(&replies[1]);
+            share_paths::states_met(op, &snapshot, &calls)
+                .iter()
+                .for_each(|form| self.forms.add(form));
+            share_paths::fast_path(op, &reply, &calls)
+                .into_iter()
+                .for_each(|form| self.forms.add(form));
+        }
         if reply != expected {
             return Err(differ("reply", &reply, &expected));
         }
@@ -242,17 +283,52 @@ impl<'a> Pair<'a> {
         Ok(())
     }
 
+    /// Sends an op for shares while the user lacks a command. If the script calls that command, the
+    /// sequence ends here.
+    fn ask_without(&mut self, denied: &str, op: &Op) -> Result<(), String> {
+        let before = self.snapshot();
+        let (expected, notifications) = self.model.ask(before.at, op);
+        let (request, command) = self.node.request(op);
+        let [reset, statistics] = Calls::commands();
+        let [deny, permit] = [&format!("-{denied}"), "+@all"]
+            .map(|rule| ["ACL", "SETUSER", "default", rule].map(Vec::from).to_vec());
+        let mark = self.listeners.mark();
+        let (mut replies, looked) = self.send(vec![deny, reset, command, statistics, permit, mark]);
+        let published = self.listeners.published();
+        let calls = Calls::read(&replies[3]);
+        let reply = node::read(op, request, replies.remove(2));
+        share_paths::states_met(op, &before, &calls).iter().for_each(|form| self.forms.add(form));
+        if calls.rejected == 0 {
+            if reply.as_ref() != Ok(&expected) {
+                return Err(differ("reply", &reply, &expected));
+            }
+            self.compare_messages(&published, &notifications)?;
+            return self.compare_keys(&looked);
+        }
+        self.has_diverged = true;
+        self.listeners.received();
+        let (keys, _) = node::seen(&looked[2..]);
+        let after = Snapshot { at: before.at, locks: self.locks.clone(), keys };
+        denial::broken_rule(op, reply.as_ref().ok(), &expected, &before, &after).map_or(Ok(()), Err)
+    }
+
+    /// The model's keys, which the last step has compared with the server's.
+    fn snapshot(&mut self) -> Snapshot {
+        let at = self.node.now();
+        let (keys, _) = self.model.read_keys(at, &self.locks);
+        Snapshot { at, locks: self.locks.clone(), keys }
+    }
+
     fn ask_all(&mut self, ops: &[Op]) -> Result<(), String> {
         let (expected, notifications) = self.model.ask_all(self.node.now(), ops);
         let batch = Batch::new(ops).unwrap();
         let command = self.node.command(&Call::of_batch(&batch, 7));
         let mark = self.listeners.mark();
-        let reset = vec![b"CONFIG".to_vec(), b"RESETSTAT".to_vec()];
-        let statistics = vec![b"INFO".to_vec(), b"commandstats".to_vec()];
+        let [reset, statistics] = Calls::commands();
         let (mut replies, looked) = self.send(vec![reset, command, statistics, mark]);
         let published = self.listeners.published();
         if ops.len() > 1 {
-            self.forms.count_batch(replies[2].text().unwrap());
+            self.forms.count_batch(&Calls::read(&replies[2]));
         }
         let replies = node::read_batch(&batch, 7, replies.remove(1))?;
         let expected: Vec<_> = expected.into_iter().map(Ok).collect();

@@ -66,4 +66,5 @@ fn a_server_that_writes_large_numbers_with_an_exponent_matches_the_model() {
     compare(&mut node, &steps::sequences(), 200);
     compare(&mut node, &steps::busy::sequences(), 20);
     compare(&mut node, &steps::shares::sequences(), 40);
+    compare(&mut node, &steps::shares::quiet_sequences(), 20);
 }

@@ -4,6 +4,7 @@
 mod acquire;
 mod batch;
 mod dialects;
+mod digits;
 mod fence;
 mod guarded;
 mod notification;
@@ -14,6 +15,7 @@ mod records;
 mod refusals;
 mod release;
 mod renew;
+mod shares;
 mod wire;
 
 use std::time::Duration;

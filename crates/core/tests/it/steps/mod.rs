@@ -28,6 +28,8 @@ use crate::node::START_US;
 pub(crate) enum Step {
     /// A client of ours sends an op.
     Ask(Op),
+    /// A client of ours sends an op for shares, while its user lacks this command.
+    Denied(&'static str, Op),
     /// A client of ours sends several ops in one script.
     Batch(Vec<Op>),
     /// Waiters of ours come back: they acquire with their ticket, if they got one, or poll with the
@@ -172,7 +174,7 @@ fn policy() -> impl Strategy<Value = Policy> {
 impl Step {
     fn set_policy(&mut self, new: Policy) {
         match self {
-            Self::Ask(op) | Self::Again(op) => set_policy(op, new),
+            Self::Ask(op) | Self::Again(op) | Self::Denied(_, op) => set_policy(op, new),
             Self::Batch(ops) => ops.iter_mut().for_each(|op| set_policy(op, new)),
             _ => {}
         }

@@ -7,11 +7,11 @@ use proptest::option::weighted;
 use proptest::prelude::{Just, Strategy, any, prop_oneof};
 use proptest::sample::select;
 use tenure_core::{
-    HolderLabel, Inspect, LockKey, Op, Policy, RenewRequest, Retention, Share, Token, Ttl,
-    WaiterInfo, wire,
+    Entry, ForceRelease, HolderLabel, Inspect, LockKey, Op, Policy, RenewRequest, Retention, Share,
+    Token, Ttl, WaiterInfo, wire,
 };
 
-use super::{Move, Part, Scored, Step, Write, locks, queue, tokens, with_policies, write};
+use super::{DAY_MS, Move, Part, Scored, Step, Write, locks, queue, tokens, with_policies, write};
 use crate::listeners::connections;
 use crate::node::START_US;
 
@@ -55,6 +55,87 @@ pub(crate) fn busy_sequences() -> impl Strategy<Value = Vec<Step>> {
     // A short cut needs a clock that has passed the last fencing token.
     let timed = (1..2_000_i64, step).prop_map(|(us, step)| [step, Step::Clock(Move::By(us))]);
     with_policies(vec(timed, 4..=32).prop_map(|steps| steps.concat()))
+}
+
+/// Sequences at several locks that are often free, or held by a group without a queue. So the fast
+/// paths meet waiters, shares that have ended, and users that lack a command.
+pub(crate) fn quiet_sequences() -> impl Strategy<Value = Vec<Step>> {
+    let key = || prop_oneof![9 => select(locks()[..2].to_vec()), 1 => select(locks())];
+    let of = |writer: usize, share| wire::share_token(&tokens()[writer], share);
+    let permits = of(2, Share::new(2, 3).unwrap());
+    let token = move || prop_oneof![6 => Just(of(0, Share::READER)), 3 => Just(of(1, Share::READER)), 2 => Just(permits.clone()), 1 => share()];
+    let plain_release = token().prop_map(|token| release_of(token, Vec::new(), false));
+    let at_one_lock = prop_oneof![
+        12 => acquire_at(token(), weighted(0.5, usual_place())).boxed(),
+        7 => plain_release.boxed(),
+        1 => release(token()).boxed(),
+    ];
+    let renewal =
+        (key(), token(), ttl(), any::<bool>()).prop_map(|(key, token, ttl, with_fence)| {
+            RenewRequest { key, token, ttl, retention: with_fence.then_some(Retention::DAY) }
+        });
+    let at_each_lock = (token(), ttl()).prop_map(|(token, ttl)| {
+        let renewal = |key| RenewRequest { key, token: token.clone(), ttl, retention: None };
+        Op::Renew(locks().into_iter().map(renewal).collect())
+    });
+    let of_shares = prop_oneof![
+        1 => at_each_lock.boxed(),
+        7 => (key(), at_one_lock).prop_map(|(key, op)| moved(key, op)).boxed(),
+        2 => vec(renewal, 1..=6).prop_map(Op::Renew).boxed(),
+    ];
+    let longest = Ttl::new(Duration::from_millis(Ttl::MAX_MS - 1_000 * DAY_MS)).unwrap();
+    let for_ages = token().prop_map(move |token| Op::Acquire {
+        key: lock(),
+        token,
+        policy: Policy::default(),
+        ttl: longest,
+        proposal: None,
+        waiter_info: None,
+    });
+    let step = prop_oneof![
+        60 => of_shares.clone().prop_map(Step::Ask).boxed(),
+        12 => (select(COMMANDS.to_vec()), of_shares).prop_map(|(command, op)| Step::Denied(command, op)).boxed(),
+        8 => (key(), of_writer()).prop_map(|(key, op)| Step::Ask(moved(key, op))).boxed(),
+        10 => (key(), 0..=1_i64).prop_map(|(key, ms)| Step::Clock(Move::ToEndOfShare(key, ms))).boxed(),
+        2 => key().prop_map(|key| Step::Foreign(key, Part::Lock, Write::Delete)).boxed(),
+        1 => for_ages.prop_map(Step::Ask).boxed(),
+        1 => waiting_readers().boxed(),
+        1 => queue::listen().boxed(),
+    ];
+    // Not every step passes the last fencing token, which the fast path to a free lock needs.
+    let pause = prop_oneof![9 => 1..2_000_i64, 1 => -2_000..=0_i64];
+    let timed = (pause, step).prop_map(|(us, step)| [step, Step::Clock(Move::By(us))]);
+    with_policies(vec(timed, 8..=40).prop_map(|steps| steps.concat()))
+}
+
+/// The commands of the fast paths of shares.
+const COMMANDS: [&str; 14] = [
+    "del",
+    "exists",
+    "get",
+    "getrange",
+    "pexpire",
+    "pttl",
+    "set",
+    "time",
+    "zadd",
+    "zcount",
+    "zrange",
+    "zrangebyscore",
+    "zrem",
+    "zscore",
+];
+
+/// The same op at another lock.
+fn moved(to: LockKey, mut op: Op) -> Op {
+    if let Op::Acquire { key, .. }
+    | Op::Release { key, .. }
+    | Op::Steal { key, .. }
+    | Op::ForceRelease(ForceRelease { key, .. }) = &mut op
+    {
+        *key = to;
+    }
+    op
 }
 
 /// Mostly that of a newcomer.
@@ -108,18 +189,21 @@ fn acquire_at(
 
 fn release(token: impl Strategy<Value = Token>) -> impl Strategy<Value = Op> {
     let leave_tombstone = prop_oneof![4 => Just(false), 1 => Just(true)];
-    (token, vec(queue::entry(), 0..=3), leave_tombstone).prop_map(
-        |(token, entries, leave_tombstone)| Op::Release {
-            key: lock(),
-            token,
-            policy: Policy::default(),
-            entries,
-            leave_tombstone,
-            cool_down: None,
-            fencing_token: None,
-            timeouts: None,
-        },
-    )
+    (token, vec(queue::entry(), 0..=3), leave_tombstone)
+        .prop_map(|(token, entries, leave_tombstone)| release_of(token, entries, leave_tombstone))
+}
+
+fn release_of(token: Token, entries: Vec<Entry>, leave_tombstone: bool) -> Op {
+    Op::Release {
+        key: lock(),
+        token,
+        policy: Policy::default(),
+        entries,
+        leave_tombstone,
+        cool_down: None,
+        fencing_token: None,
+        timeouts: None,
+    }
 }
 
 /// The shares of one renewal have one retention, or none.

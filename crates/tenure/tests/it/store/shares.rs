@@ -104,6 +104,20 @@ fn damaged_or_missing_shares_are_refused_and_give_away_no_permit() {
     }
 }
 
+#[test]
+fn a_damaged_group_costs_no_other_share_of_its_batch_of_renewals() {
+    let store = Store::new();
+    let client = connect(&store.file());
+    let permit = |key| client.semaphore(key, 2).permit().ttl(secs(9)).acquire().unwrap();
+    let [first, damaged, last] = ["j", "k", "l"].map(permit);
+
+    store.sql().execute("UPDATE shares SET members = x'' WHERE key = x'6b'", []).unwrap();
+
+    eventually(secs(60), "its lease ends", || damaged.ensure_held().is_err());
+    first.release().unwrap();
+    last.release().unwrap();
+}
+
 /// An earlier version may take over the lock's row first, without the shares.
 #[test]
 fn after_a_reboot_each_share_has_its_slot_and_the_rest_of_its_own_ttl() {

@@ -10,6 +10,7 @@ mod late_commands;
 mod losses;
 mod lost_releases;
 mod lost_replies;
+mod many_shares;
 mod outages;
 mod ownership;
 mod plain_lock;

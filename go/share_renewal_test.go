@@ -1,0 +1,116 @@
+package tenure
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"example.com/tenure/internal/wire"
+)
+
+// readEach takes count read locks, in turn on this many keys.
+func (w *world) readEach(u user, count, keys int) (guards []*Guard) {
+	for i := range count {
+		guards = append(guards, w.hold(u.Lock(fmt.Sprint(w.key, ":", i%keys), Options{TTL: time.Hour}).Reader()))
+	}
+	return guards
+}
+
+// sharesPerScript returns how many shares each script has renewed.
+func (n *network) sharesPerScript() (counts []int) {
+	for _, c := range n.commands() {
+		if c.calls(wire.ShareRenewScript) {
+			isOther := func(word string) bool { return !strings.HasSuffix(word, "%p1/4294967295") }
+			counts = append(counts, len(slices.DeleteFunc(slices.Clone(c), isOther)))
+		}
+	}
+	return counts
+}
+
+func (w *world) allHold(guards []*Guard) {
+	w.Helper()
+	for _, guard := range guards {
+		w.ok(guard.Err())
+	}
+}
+
+func TestReadLocksOfManyKeysNeedFewScriptsToKeepTheirLeases(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		w.useVirtualServerClock()
+		// With one connection and some latency, all renewals that are due wait behind the first pipeline. So their
+		// batches do not depend on the order in which goroutines run.
+		u := w.userWithConnections(1)
+		guards := w.readEach(u, 1000, 1000)
+		u.setLatency(time.Millisecond)
+
+		time.Sleep(2 * time.Hour)
+
+		scripts := u.sharesPerScript()
+		w.check(len(scripts) <= 2*60, "it has sent %d scripts in two TTLs", len(scripts))
+		w.check(slices.Max(scripts) == wire.MaxBatch, "the largest script has renewed %d shares", slices.Max(scripts))
+		w.allHold(guards)
+	})
+}
+
+func TestAScriptRenewsAtMostEightSharesOfOneLock(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		w.useVirtualServerClock()
+		u := w.userWithConnections(1)
+		guards := w.readEach(u, 100, 1)
+		u.setLatency(time.Millisecond)
+
+		time.Sleep(2 * time.Hour)
+
+		most := slices.Max(u.sharesPerScript())
+		w.check(most == 8, "the largest script has renewed %d shares", most)
+		w.allHold(guards)
+	})
+}
+
+func TestTroubleAtOneLockCostsNoOtherShareOfItsBatch(t *testing.T) {
+	for name, harm := range map[string]func(w *world, username, key string) error{
+		"deleted": func(w *world, _, key string) error { return w.admin.Del(w.Context(), key).Err() },
+		"taken":   func(w *world, _, key string) error { return w.admin.Set(w.Context(), key, "other", time.Hour).Err() },
+		"no set": func(w *world, _, key string) error {
+			return w.admin.Set(w.Context(), "{"+key+"}:tenure.shares", "other", time.Hour).Err()
+		},
+		"denied": func(w *world, username, _ string) error {
+			return w.admin.Do(w.Context(), "acl", "setuser", username, "resetkeys", "~*:[0-46-9]", "~*:[0-46-9]}*").Err()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onOneServer(t, func(w *world) {
+				w.useVirtualServerClock()
+				login := w.account("~* &* +@all")
+				login.MaxActiveConns = 1
+				u := w.userWith(login, Options{})
+				guards := w.readEach(u, 10, 10)
+				harmed := guards[5]
+				u.setLatency(time.Millisecond)
+
+				w.ok(harm(w, login.Username, harmed.lock.key))
+				time.Sleep(61 * time.Minute)
+
+				w.check(slices.Max(u.sharesPerScript()) > 1, "there was no batch")
+				w.fails(harmed.Err(), ErrLost)
+				w.allHold(slices.Delete(guards, 5, 6))
+			})
+		})
+	}
+}
+
+func TestTheRenewalOfAShareExtendsTheFenceKey(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		guard := w.hold(w.user().lock.Reader())
+		// A reader with a short retention does this.
+		w.ok(w.admin.PExpire(w.Context(), wire.FenceKey(w.key), time.Minute).Err())
+
+		time.Sleep(ttl / 2)
+
+		w.ok(guard.Err())
+		left := w.admin.PTTL(w.Context(), wire.FenceKey(w.key)).Val()
+		w.check(left > wire.FenceRetention/2, "the fence key has %v left", left)
+	})
+}
