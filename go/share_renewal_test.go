@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -34,6 +35,12 @@ func (w *world) allHold(guards []*Guard) {
 	for _, guard := range guards {
 		w.ok(guard.Err())
 	}
+}
+
+func hasFailedRenewal(guard *Guard) bool {
+	guard.mu.Lock()
+	defer guard.mu.Unlock()
+	return guard.failure != nil
 }
 
 func TestReadLocksOfManyKeysNeedFewScriptsToKeepTheirLeases(t *testing.T) {
@@ -88,14 +95,25 @@ func TestTroubleAtOneLockCostsNoOtherShareOfItsBatch(t *testing.T) {
 				u := w.userWith(login, Options{})
 				guards := w.readEach(u, 10, 10)
 				harmed := guards[5]
+				others := slices.Delete(guards, 5, 6)
+				// A guard keeps the failure of its last renewal until the next one is answered.
+				var hasOtherFailed atomic.Bool
+				u.set(each(wire.ShareRenewScript, func(command) verdict {
+					if slices.ContainsFunc(others, hasFailedRenewal) {
+						hasOtherFailed.Store(true)
+					}
+					return pass
+				}))
 				u.setLatency(time.Millisecond)
 
 				w.ok(harm(w, login.Username, harmed.lock.key))
-				time.Sleep(61 * time.Minute)
+				// The first renewal is due a little earlier.
+				time.Sleep(time.Hour / 3)
 
 				w.check(slices.Max(u.sharesPerScript()) > 1, "there was no batch")
-				w.fails(harmed.Err(), ErrLost)
-				w.allHold(slices.Delete(guards, 5, 6))
+				w.check(harmed.Err() != nil || hasFailedRenewal(harmed), "the harmed share was renewed")
+				w.check(!hasOtherFailed.Load(), "the renewal of another share has failed")
+				w.allHold(others)
 			})
 		})
 	}
