@@ -20,6 +20,7 @@ mod redis_1;
 mod reply;
 mod sql_errors;
 mod sql_fence;
+mod sql_set_statements;
 mod sql_statements;
 mod users_client;
 

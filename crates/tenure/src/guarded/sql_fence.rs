@@ -14,6 +14,7 @@ use tenure_core::{LockKey, LossReason, Shown};
 use super::{
     leases::{Leases, invalid, refuse, unavailable},
     sql_errors::{SqlError, with_causes},
+    sql_set_statements::{self as set_sql, MAX_ROWS, NO_SUSPECT},
     sql_statements::{self as sql, Dialect, FenceRow},
 };
 use crate::{
@@ -37,6 +38,8 @@ pub struct SqlFence {
     /// An extra SQL condition for the final statement of each row. It holds only if all statements
     /// ran in one open transaction, and is empty if no such check is needed.
     condition: String,
+    /// Whether a statement for several rows has found a suspect. The fence can then only fail.
+    has_suspect: bool,
 }
 
 /// One statement of a fence. A `usize` is an index into the fence's rows.
@@ -56,6 +59,12 @@ enum FenceStep {
     MustFail,
     Claim(usize),
     ReadVerdict(usize),
+    /// Like `ReadTurn`, for the group of up to [`MAX_ROWS`] rows that begins with this one.
+    ReadTurns(usize),
+    /// Like `Claim`, for such a group.
+    ClaimAll(usize),
+    /// Like `ReadVerdict`, for such a group.
+    ReadVerdicts(usize),
 }
 
 impl SqlFence {
@@ -71,7 +80,8 @@ impl SqlFence {
         let nonce = (MIN_NONCE + random::id().map_err(no_id)? % MIN_NONCE).cast_signed();
         let rows: Vec<_> = leases.all().iter().map(FenceRow::of).collect();
         let steps = steps(dialect, rows.len());
-        Ok(Self { leases, lock, dialect, rows, nonce, steps, condition: String::new() })
+        let condition = String::new();
+        Ok(Self { leases, lock, dialect, rows, nonce, steps, condition, has_suspect: false })
     }
 
     /// The statement to run next; `None` once the transaction is fenced. Only the result of a
@@ -92,6 +102,14 @@ impl SqlFence {
             FenceStep::Claim(row) => self.row(row).claim_in_mysql(),
             FenceStep::ReadVerdict(row) => {
                 self.row(row).read_verdict(*dialect, *nonce, &self.condition)
+            }
+            FenceStep::ReadTurns(first) => {
+                set_sql::read_turns(self.group(first), self.row(first), *nonce)
+            }
+            FenceStep::ClaimAll(first) => set_sql::claim_in_mysql(self.group(first)),
+            FenceStep::ReadVerdicts(first) => {
+                let group = self.group(first);
+                set_sql::read_verdicts(group, self.row(first), *dialect, *nonce, &self.condition)
             }
         })
     }
@@ -124,9 +142,26 @@ impl SqlFence {
                 }
                 _ => return Err(self.no_transaction()),
             },
+            Some(FenceStep::ReadTurns(first)) => {
+                let number = self.number_in(first_value, first)?;
+                match self.suspect_in(number, first)? {
+                    Some(row) => self.examine(steps_in_mysql_for(row)),
+                    None => self.row_mut(first).seen_turn = number - NO_SUSPECT,
+                }
+            }
+            Some(FenceStep::ReadVerdicts(first)) => {
+                let number = self.number_in(first_value, first)?;
+                if let Some(row) = self.suspect_in(number, first)? {
+                    self.examine([FenceStep::ReadVerdict(row)]);
+                }
+            }
             _ => {}
         }
         if self.steps.is_empty() {
+            if self.has_suspect {
+                // The row has changed between two statements, so this transaction has not locked it.
+                return Err(self.no_transaction());
+            }
             // Check the leases again, now that the rows are locked. The table alone may miss a
             // later holder: that holder may have rolled back, or its row may have been deleted.
             self.leases.check()?;
@@ -193,6 +228,24 @@ impl SqlFence {
         Ok(number)
     }
 
+    /// Decodes the `number` from a `SELECT` for the group that begins with the row `first`. Returns
+    /// the suspect, if there is one.
+    fn suspect_in(&self, number: i64, first: usize) -> Result<Option<usize>, GuardError> {
+        if number >= NO_SUSPECT {
+            return Ok(None);
+        }
+        match usize::try_from(number).map(|number| number % MAX_ROWS) {
+            Ok(place) if place < self.group(first).len() => Ok(Some(first + place)),
+            _ => Err(invalid(&self.lock, NO_ROWS)),
+        }
+    }
+
+    /// Replaces the remaining steps by those that find out what is wrong with a suspect.
+    fn examine(&mut self, steps: impl Into<VecDeque<FenceStep>>) {
+        self.steps = steps.into();
+        self.has_suspect = true;
+    }
+
     /// Returns the error for a row that has a later holder's fencing token, `token`. Usually the
     /// lease is lost. But a fencing token is roughly its grant's time in microseconds, so a wrong
     /// clock can store one that blocks every holder until that time. If `token` is far in the
@@ -228,20 +281,27 @@ impl SqlFence {
     fn row_mut(&mut self, position: usize) -> &mut FenceRow {
         &mut self.rows[position]
     }
+
+    /// Returns the rows that share a statement with the row `first`, which begins them.
+    #[expect(clippy::indexing_slicing, reason = "the steps are made for the rows")]
+    fn group(&self, first: usize) -> &[FenceRow] {
+        &self.rows[first..self.rows.len().min(first + MAX_ROWS)]
+    }
 }
 
 fn steps(dialect: Dialect, rows: usize) -> VecDeque<FenceStep> {
+    let groups = (0..rows).step_by(MAX_ROWS);
     let mut steps = VecDeque::from([FenceStep::LockRows]);
     match dialect {
         // Read the transaction's stamp before the write. Some libraries commit after each write but
         // not after reads, and the stamp then changes, which reveals them.
         Dialect::PostgreSql => steps.push_front(FenceStep::ReadStamp(sql::START_STAMP)),
-        // Under REPEATABLE READ, reads see the transaction's snapshot, which may predate the
-        // previous holder's commit. So read the counter `turn`, which each fence raises, from the
-        // snapshot; the claim later compares it with the current row. Then make a test write and
-        // roll it back, which works only in an open transaction on a transactional table.
+        Dialect::MySql if rows == 1 => {
+            steps.extend(steps_in_mysql_for(0));
+            return steps;
+        }
         Dialect::MySql => {
-            steps.extend((0..rows).map(FenceStep::ReadTurn));
+            steps.extend(groups.clone().map(FenceStep::ReadTurns));
             steps.extend([FenceStep::Savepoint, FenceStep::Probe(0), FenceStep::RollBackProbe]);
         }
         // Test for an open transaction only after the write, since some drivers begin one at the
@@ -251,13 +311,34 @@ fn steps(dialect: Dialect, rows: usize) -> VecDeque<FenceStep> {
             steps.extend([FenceStep::MustFail, FenceStep::Savepoint, FenceStep::Release]);
         }
     }
-    for row in 0..rows {
+    if rows == 1 {
+        steps.push_back(FenceStep::ReadVerdict(0));
+        return steps;
+    }
+    for first in groups {
         if dialect == Dialect::MySql {
-            steps.push_back(FenceStep::Claim(row));
+            steps.push_back(FenceStep::ClaimAll(first));
         }
-        steps.push_back(FenceStep::ReadVerdict(row));
+        steps.push_back(FenceStep::ReadVerdicts(first));
     }
     steps
+}
+
+/// Returns MySQL's steps for one row that is locked already.
+///
+/// Under REPEATABLE READ, reads see the transaction's snapshot, which may predate the previous
+/// holder's commit. So the steps read the counter `turn`, which each fence raises, from the
+/// snapshot; the claim later compares it with the current row. In between, they make a test write
+/// and roll it back, which works only in an open transaction on a transactional table.
+const fn steps_in_mysql_for(row: usize) -> [FenceStep; 6] {
+    [
+        FenceStep::ReadTurn(row),
+        FenceStep::Savepoint,
+        FenceStep::Probe(row),
+        FenceStep::RollBackProbe,
+        FenceStep::Claim(row),
+        FenceStep::ReadVerdict(row),
+    ]
 }
 
 /// The smallest nonce; every nonce is below twice this value. That is too large to be confused with

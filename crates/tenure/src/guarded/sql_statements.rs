@@ -41,9 +41,9 @@ pub(super) struct FenceRow {
     pub(super) lease: Lease,
     /// The SHA-256 of the lock's key, in hex, so that neither the key's length nor the column's
     /// collation matters.
-    name: String,
-    fence: u64,
-    holder: String,
+    pub(super) name: String,
+    pub(super) fence: u64,
+    pub(super) holder: String,
     /// On MySQL, the row's `turn` in the transaction's snapshot; -1 if the row is not in it.
     pub(super) seen_turn: i64,
 }
@@ -117,7 +117,8 @@ impl FenceRow {
         self.select(nonce, &format!("CASE {cases} ELSE {NO_TRANSACTION} END"), without_row, &source)
     }
 
-    fn source(&self) -> String {
+    /// Returns the table with the condition that selects this row.
+    pub(super) fn source(&self) -> String {
         format!("tenure_fences WHERE name = '{}'", self.name)
     }
 

@@ -4,7 +4,7 @@ use rusqlite::{Connection, OptionalExtension as _};
 use tenure::{
     blocking::LockGuard,
     error::{ErrorKind, GuardError, LossReason},
-    fence::{Dialect, FENCE_TABLE},
+    fence::{Dialect, FENCE_TABLE, Leases},
 };
 use tenure_testkit::unique_key;
 
@@ -199,4 +199,30 @@ async fn a_spawned_task_lends_its_transaction_to_the_fence() {
         first_value(&database, "SELECT count(*) FROM tenure_fences")
     });
     assert_eq!(fencing.await.unwrap(), Ok(Some(1)));
+}
+
+/// `Leases` may have more keys than a set, and so than one statement.
+#[test]
+fn each_further_1024_leases_take_one_more_statement() {
+    let database = database();
+    let client = connect("memory://");
+    let keys: Vec<_> = (0..2_049).map(|number| format!("stock:{number:04}")).collect();
+    let acquire = |key| client.lock(key).ttl(LONG).acquire().unwrap();
+    let guards: Vec<_> = keys.iter().map(acquire).collect();
+    let leases: Vec<_> = guards.iter().map(LockGuard::lease).collect();
+    let statements_for = |count: usize| {
+        let transaction = database.unchecked_transaction().unwrap();
+        let mut statements = 0;
+        Leases::new(&leases[..count]).fence_blocking(Dialect::Sqlite, |sql| {
+            statements += 1;
+            first_value(&transaction, sql)
+        })?;
+        transaction.commit().unwrap();
+        Ok::<_, GuardError>(statements)
+    };
+    let counts = [1, 2, 1_024, 1_025, 2_049].map(|count| statements_for(count).unwrap());
+    assert_eq!(counts, [5, 5, 5, 6, 7]);
+
+    enter(&hold(&keys[1_030]), &database).unwrap();
+    assert_fails(statements_for(2_049), ErrorKind::Lost, &keys[1_030]);
 }
