@@ -2,6 +2,7 @@
 package sqlfence
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -25,31 +26,37 @@ func ClaimInTransaction(ctx context.Context, tx Transaction, dialect Dialect, gr
 	standard, isStandard := tx.(standardTransaction)
 	switch {
 	case dialect == PostgreSQL:
-		return forEach(grants, func(g wire.GrantID) error { return upsert(ctx, tx, wire.UpsertInPostgreSQL, g) })
+		return upsertAll(ctx, tx, wire.UpsertInPostgreSQL, grants)
 	case dialect != MySQL && dialect != SQLite:
 		return errNoDialect
 	case !isStandard:
 		return Misuse("a transaction of pgx needs the dialect tenure.PostgreSQL")
 	case dialect == SQLite:
-		return forEach(grants, func(g wire.GrantID) error { return upsert(ctx, tx, wire.UpsertInSQLite, g) })
+		return upsertAll(ctx, tx, wire.UpsertInSQLite, grants)
+	case len(grants) > 1:
+		return claimAllInMySQL(ctx, standard, grants)
 	}
-	// In MySQL, the first read fixes the transaction's snapshot. So lock all rows before reading any.
-	for _, grant := range grants {
-		if _, err := tx.exec(ctx, wire.LockInMySQL, grant.RowName()); err != nil {
-			return err
-		}
+	if _, err := tx.exec(ctx, wire.LockInMySQL, grants[0].RowName()); err != nil {
+		return err
 	}
-	return forEach(grants, func(g wire.GrantID) error { return claimInMySQL(ctx, standard, g) })
+	return claimInMySQL(ctx, standard, grants[0])
 }
 
-// forEach calls step for each grant, and stops at the first error.
-func forEach(grants []wire.GrantID, step func(wire.GrantID) error) error {
-	for _, grant := range grants {
-		if err := step(grant); err != nil {
-			return err
-		}
+// upsertAll claims all rows with one statement. If some have a later holder, it finds the first of them by halving,
+// since claiming a row again changes nothing. forOne is the statement for a single row.
+func upsertAll(ctx context.Context, tx Transaction, forOne string, grants []wire.GrantID) error {
+	if len(grants) == 1 {
+		return upsert(ctx, tx, forOne, grants[0])
 	}
-	return nil
+	changed, err := tx.unprepared().exec(ctx, wire.Upsert(grants))
+	if err != nil || changed == int64(len(grants)) {
+		return err
+	}
+	half := len(grants) / 2
+	if err := upsertAll(ctx, tx, forOne, grants[:half]); err != nil {
+		return err
+	}
+	return upsertAll(ctx, tx, forOne, grants[half:])
 }
 
 func upsert(ctx context.Context, tx Transaction, statement string, grant wire.GrantID) error {
@@ -80,6 +87,28 @@ func claimInMySQL(ctx context.Context, tx standardTransaction, grant wire.GrantI
 	}
 	changed, err := tx.exec(ctx, wire.ClaimInMySQL, grant.FencingToken, grant.Holder, grant.RowName(), turn)
 	if err == nil && changed != 1 {
+		return errOldSnapshot
+	}
+	return err
+}
+
+// claimAllInMySQL is [claimInMySQL] for the rows of a set, which it also locks.
+func claimAllInMySQL(ctx context.Context, tx standardTransaction, grants []wire.GrantID) error {
+	plain := tx.unprepared()
+	// The first read fixes the transaction's snapshot. So lock all rows before reading any.
+	if _, err := plain.exec(ctx, wire.LockRowsInMySQL(grants)); err != nil {
+		return err
+	}
+	var suspect int64
+	if err := plain.queryRow(ctx, wire.ReadTurns(grants, 0, 0)).Scan(&suspect); err != nil {
+		return err
+	}
+	if suspect < int64(len(grants)) {
+		return cmp.Or(claimInMySQL(ctx, tx, grants[suspect]), errOldSnapshot)
+	}
+	changed, err := plain.exec(ctx, wire.ClaimAll(grants))
+	// An upsert counts each updated row twice, and an unchanged one at most once.
+	if err == nil && changed != 2*int64(len(grants)) {
 		return errOldSnapshot
 	}
 	return err

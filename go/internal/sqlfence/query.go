@@ -5,6 +5,7 @@ package sqlfence
 // earlier statements have run in the same transaction.
 
 import (
+	"cmp"
 	"errors"
 	"math/rand/v2"
 	"strings"
@@ -59,9 +60,12 @@ func (f queryFence) claimInPostgreSQL(grants []wire.GrantID) error {
 	if err := f.exec(wire.Upsert(grants)); err != nil {
 		return err
 	}
-	return forEach(grants, func(g wire.GrantID) error {
-		return f.judge(g, g.VerdictInPostgreSQL(f.nonce, stamp, seen))
-	})
+	judgeOne := func(g wire.GrantID) error { return f.judge(g, g.VerdictInPostgreSQL(f.nonce, stamp, seen)) }
+	if len(grants) == 1 {
+		return judgeOne(first)
+	}
+	_, err = f.checkAll(grants, wire.VerdictsInPostgreSQL(grants, f.nonce, stamp, seen), judgeOne)
+	return err
 }
 
 func (f queryFence) claimInSQLite(grants []wire.GrantID) error {
@@ -79,7 +83,12 @@ func (f queryFence) claimInSQLite(grants []wire.GrantID) error {
 	if err := f.useSavepoint(wire.ReleaseSavepoint); err != nil {
 		return err
 	}
-	return forEach(grants, func(g wire.GrantID) error { return f.judge(g, g.VerdictInSQLite(f.nonce)) })
+	judgeOne := func(g wire.GrantID) error { return f.judge(g, g.VerdictInSQLite(f.nonce)) }
+	if len(grants) == 1 {
+		return judgeOne(grants[0])
+	}
+	_, err := f.checkAll(grants, wire.VerdictsInSQLite(grants, f.nonce), judgeOne)
+	return err
 }
 
 func (f queryFence) claimInMySQL(grants []wire.GrantID) error {
@@ -87,24 +96,58 @@ func (f queryFence) claimInMySQL(grants []wire.GrantID) error {
 	if err := f.exec(wire.LockRowsInMySQL(grants)); err != nil {
 		return err
 	}
-	seenTurns := map[wire.GrantID]int64{}
-	for _, g := range grants {
-		turn, err := f.number(g, g.ReadTurn(f.nonce))
-		if err != nil {
-			return err
-		}
-		seenTurns[g] = turn
+	first := grants[0]
+	if len(grants) == 1 {
+		return f.claimLockedRow(first)
 	}
-	condition, err := f.probeInMySQL(grants[0])
+	seenTurn, err := f.checkAll(grants, wire.ReadTurns(grants, f.nonce, wire.MaxRows), f.claimLockedRow)
 	if err != nil {
 		return err
 	}
-	return forEach(grants, func(g wire.GrantID) error {
-		if err := f.exec(g.Claim(seenTurns[g])); err != nil {
-			return err
-		}
-		return f.judge(g, g.VerdictInMySQL(f.nonce, seenTurns[g], condition))
-	})
+	condition, err := f.probeInMySQL(first)
+	if err != nil {
+		return err
+	}
+	if err := f.exec(wire.ClaimAll(grants)); err != nil {
+		return err
+	}
+	// Only the first row's turn is known. For another suspect, any verdict is an error, whatever its turn.
+	judgeOne := func(g wire.GrantID) error { return f.judge(g, g.VerdictInMySQL(f.nonce, seenTurn, condition)) }
+	_, err = f.checkAll(grants, wire.VerdictsInMySQL(grants, f.nonce, seenTurn, condition), judgeOne)
+	return err
+}
+
+// claimLockedRow runs MySQL's steps for one row that is locked already.
+func (f queryFence) claimLockedRow(g wire.GrantID) error {
+	seenTurn, err := f.number(g, g.ReadTurn(f.nonce))
+	if err != nil {
+		return err
+	}
+	condition, err := f.probeInMySQL(g)
+	if err != nil {
+		return err
+	}
+	if err := f.exec(g.Claim(seenTurn)); err != nil {
+		return err
+	}
+	return f.judge(g, g.VerdictInMySQL(f.nonce, seenTurn, condition))
+}
+
+// checkAll runs a SELECT for the rows of a set, and returns its result less [wire.NoSuspect]. If the result is a
+// suspect, checkAll fails, with the error that examine finds for that row.
+func (f queryFence) checkAll(grants []wire.GrantID, statement string, examine func(wire.GrantID) error) (int64, error) {
+	number, err := f.number(grants[0], statement)
+	switch {
+	case err != nil:
+		return 0, err
+	case number >= wire.NoSuspect:
+		return number - wire.NoSuspect, nil
+	case number < 0 || number%wire.MaxRows >= int64(len(grants)):
+		return 0, errNoRows
+	default:
+		// A suspect without an error has changed between two statements, so this transaction has not locked it.
+		return 0, cmp.Or[error](examine(grants[number%wire.MaxRows]), errNoTransaction)
+	}
 }
 
 // probeInMySQL tests for an open transaction: it makes a write, and rolls it back to a savepoint. If the server refuses

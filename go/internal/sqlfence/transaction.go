@@ -17,6 +17,9 @@ type Transaction interface {
 	// exec returns the number of rows that the statement has changed.
 	exec(ctx context.Context, statement string, args ...any) (int64, error)
 	queryRow(ctx context.Context, statement string) scanner
+	// unprepared returns the same transaction without a cache of prepared statements. The statements for a set differ
+	// for each fence, so they would fill such a cache, and exhaust the server's limit.
+	unprepared() Transaction
 	// RollBack reports no error, since a transaction that cannot roll back cannot commit either.
 	RollBack(context.Context)
 }
@@ -104,6 +107,20 @@ func (tx standardTransaction) queryRow(ctx context.Context, statement string) sc
 	return tx.QueryRowContext(ctx, statement)
 }
 
+// unprepared unwraps the transaction that GORM has with PrepareStmt.
+func (tx standardTransaction) unprepared() Transaction {
+	value := reflect.Indirect(reflect.ValueOf(tx.sqlTx))
+	if value.Kind() != reflect.Struct || value.Type().Name() != "PreparedStmtTX" {
+		return tx
+	}
+	if field := value.FieldByName("Tx"); field.IsValid() {
+		if inner, isStandard := field.Interface().(sqlTx); isStandard {
+			return standardTransaction{inner, tx.rollback}.unprepared()
+		}
+	}
+	return tx
+}
+
 func (tx standardTransaction) RollBack(context.Context) { _ = tx.rollback() }
 
 // pgxTx is the part of a pgx.Tx that names no type of pgx. Its pools and connections lack Rollback.
@@ -147,6 +164,9 @@ func (tx pgxTransaction) queryRow(ctx context.Context, statement string) scanner
 	}
 	return row
 }
+
+// unprepared returns tx, since pgx's Exec prepares no statement without arguments.
+func (tx pgxTransaction) unprepared() Transaction { return tx }
 
 // hasPgxArguments reports whether a method takes a context, a statement and its arguments.
 func hasPgxArguments(method reflect.Type) bool {
