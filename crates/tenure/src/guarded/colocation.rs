@@ -6,24 +6,35 @@ use super::leases::{Leases, invalid, unavailable};
 use crate::{error::GuardError, node::KeySpace};
 
 /// Checks that the keys in `data` and the keys of all `leases` are certain to be on one server.
-pub(super) async fn check_colocation(leases: &Leases, data: &[Vec<u8>]) -> Result<(), GuardError> {
+pub(super) async fn check_colocation(
+    leases: &Leases,
+    data: &[impl AsRef<[u8]>],
+) -> Result<(), GuardError> {
+    let locks = leases.all().iter().map(|lease| lease.key().as_bytes());
+    let keys = data.iter().map(AsRef::as_ref).chain(locks);
+    let mut checked_engines = Vec::new();
     for lease in leases.all() {
         let lock = lease.key();
         let Some(engine) = lease.engine().upgrade() else { break };
+        // Keys that share a server with one lock of a client share it with all its locks, since
+        // those are among the keys.
+        if checked_engines.contains(&engine.id()) {
+            continue;
+        }
+        checked_engines.push(engine.id());
         if !engine.has_one_primary() {
             let reason = "read and commit need the lock and the data on one Redis primary, which a \
                           quorum, the embedded store and memory:// are not; in a test, use a real \
                           server, and for data in SQL, use fence";
             return Err(invalid(lock, reason));
         }
-        let locks = leases.all().iter().map(|other| other.key().as_bytes());
-        let mut keys = data.iter().map(Vec::as_slice).chain(locks);
         let tag = wire::hashed_part(lock.as_bytes());
         let Some(apart) = keys.clone().find(|key| wire::hashed_part(key) != tag) else { continue };
         match engine.key_space(lock).await {
             Some(KeySpace::Whole) => {}
             Some(KeySpace::Slots) => {
-                if let Some(apart) = keys.find(|key| Slot::of(key) != Slot::of(tag)) {
+                let slot = Slot::of(tag);
+                if let Some(apart) = keys.clone().find(|key| Slot::of(key) != slot) {
                     let apart = Shown::quoted(apart);
                     return Err(invalid(lock, format!("{apart} is in another slot; {ONE_TAG}")));
                 }
@@ -51,3 +62,40 @@ pub(super) async fn check_colocation(leases: &Leases, data: &[Vec<u8>]) -> Resul
 pub(super) const ONE_TAG: &str = "give the lock and the data one hash tag, as in \
     \"{stock:7}:lock\" and \"stock:7\"; adding a tag renames a lock, so if it is in use, follow \
     docs/migrating.md#renaming-a-lock";
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+
+    use tenure_testkit::{Server, ServerKind};
+
+    use super::*;
+    use crate::blocking::{Client, block_on};
+
+    /// A key of data that counts how often it is read.
+    struct Counted(Cell<usize>);
+
+    impl AsRef<[u8]> for Counted {
+        fn as_ref(&self) -> &[u8] {
+            self.0.update(|reads| reads + 1);
+            b"{bank}:1"
+        }
+    }
+
+    #[test]
+    fn the_data_is_read_once_for_all_locks_of_a_client() {
+        let server = Server::builder(ServerKind::any()).start();
+        let client = Client::connect(&server.url()).unwrap();
+        let keys = (0..20).map(|number| format!("{{bank}}:lock:{number}"));
+        let guard = client.lock_all(keys).acquire().unwrap();
+        let data = [Counted(Cell::new(0))];
+        block_on(check_colocation(&Leases::new(&guard.leases()), &data)).unwrap();
+        assert_eq!(data[0].0.get(), 1);
+
+        // Each further client is still checked.
+        let other = Client::connect("memory://").unwrap().lock("{bank}:other").acquire().unwrap();
+        let leases = Leases::new(&[guard.leases(), vec![other.lease()]].concat());
+        let error = block_on(check_colocation(&leases, &data)).unwrap_err();
+        assert!(error.to_string().contains("one Redis primary"), "{error}");
+    }
+}

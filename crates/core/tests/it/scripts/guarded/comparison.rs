@@ -63,7 +63,8 @@ const OUTCOMES: &str = "read: value, read: nil, read: placeholder, read: list, r
     not among the writes, wrong number of arguments, more than 7000, a key of the lock itself, \
     NOPERM, first commit: applied, first commit: failed, first commit: NOTHELD, \
     first commit: NOLOCK, second commit: applied, second commit: failed, second commit: NOTHELD, \
-    OOM, READONLY, receipt when late, receipt when Full, receipt when Replica";
+    OOM, READONLY, receipt when late, receipt when Full, receipt when Replica, \
+    names lock 1 of 1, names lock 1 of 3, names lock 2 of 2, names lock 2 of 3, names lock 3 of 3";
 
 /// The further outcomes since Redis 7, which can check a permission in advance, and whose scripts
 /// obey `min-replicas-to-write`.
@@ -186,7 +187,18 @@ fn outcome(case: &Case, copy: usize, effect: &Effect) -> String {
         reply if *reply == COMMITTED => "applied",
         _ => "failed",
     };
-    format!("{call}: {reply}")
+    match effect.reply.error().and_then(|error| named_lock(&case.call, error)) {
+        Some(lock) => format!("{call}: {reply}; names lock {lock} of {}", case.call.grants.len()),
+        None => format!("{call}: {reply}"),
+    }
+}
+
+/// The number of the lock whose own key a command names, if that is what `error` refuses.
+fn named_lock(call: &Guarded, error: &str) -> Option<usize> {
+    let (command, why) = error.strip_prefix("NOTALLOWED command ")?.split_once(' ')?;
+    let key = &call.commands[command.parse::<usize>().ok()? - 1][1];
+    let index = call.grants.iter().position(|(lock, ..)| lock.as_bytes() == key)?;
+    why.contains("a key of the lock itself").then_some(index + 1)
 }
 
 /// Whether the server accepts writes, or why not.
@@ -240,7 +252,10 @@ impl Case {
         let grant = |(name, fencing_token)| (LockKey::new(name).unwrap(), ours(), fencing_token);
         let grants = locks.iter().copied().zip(NOW..).map(grant).collect();
         let count = rng.one_of(&[1, 1, 1, 2, 3, 4]);
-        let commands = (0..count).map(|_| random_command(rng, id.is_some())).collect();
+        let mut commands: Vec<_> = (0..count).map(|_| random_command(rng, id.is_some())).collect();
+        if rng.one_in(15) {
+            commands[count - 1][1] = rng.one_of(&LOCKS).into();
+        }
         let call = Guarded { grants, commands, id };
         let has_placeholder = id.is_none() && count == 1 && rng.one_in(2);
         let copies = [(); 2].map(|()| Conditions {

@@ -2,6 +2,7 @@
 
 mod commands;
 mod comparison;
+mod cost;
 mod receipts;
 mod refusals;
 mod topology;
