@@ -172,10 +172,14 @@ func (q *localQueue) letIn(who *caller) {
 // pendingJoins returns a channel for each admitted caller whose position matters, and that has no answer yet. Each
 // channel closes once its caller has an answer, or has left.
 func (g *gate) pendingJoins() (joins []chan struct{}) {
-	for _, who := range g.admitted {
-		if who.joined != nil {
-			joins = append(joins, who.joined)
+	for i, who := range g.admitted {
+		if who.joined == nil {
+			continue
 		}
+		if joins == nil {
+			joins = make([]chan struct{}, 0, len(g.admitted)-i)
+		}
+		joins = append(joins, who.joined)
 	}
 	return joins
 }

@@ -123,3 +123,14 @@ func TestManyWaitsAtAServerThatWasNeverReachedFailTogether(t *testing.T) {
 		t.Fatalf("one wait and fifty have taken %v", took)
 	}
 }
+
+func TestListingThePendingJoinsTakesOneAllocation(t *testing.T) {
+	var g gate
+	for range 256 {
+		g.admitted = append(g.admitted, &caller{}, &caller{joined: make(chan struct{})})
+	}
+	var joins []chan struct{}
+	if allocations := testing.AllocsPerRun(100, func() { joins = g.pendingJoins() }); allocations > 1 || len(joins) != 256 {
+		t.Fatalf("%d joins take %v allocations", len(joins), allocations)
+	}
+}

@@ -3,6 +3,7 @@ package tenure
 import (
 	"context"
 	"fmt"
+	"runtime"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -243,5 +244,37 @@ func TestAnUndoIsRepeatedWhileTheServerRefusesWrites(t *testing.T) {
 			time.Sleep(transport.MaxReleasePause)
 			w.check(queued() == 0, "%d entries remain", queued())
 		})
+	}
+}
+
+func TestAReleaseMakesNoTimerForAFinishedJoin(t *testing.T) {
+	joins := make([]chan struct{}, 256)
+	for i := range joins {
+		joins[i] = make(chan struct{})
+		close(joins[i])
+	}
+	if allocations := testing.AllocsPerRun(100, func() { awaitJoins(joins) }); allocations > 0 {
+		t.Fatalf("waiting for finished joins takes %v allocations", allocations)
+	}
+}
+
+func TestTheUnfinishedJoinsOfAReleaseShareOneTimer(t *testing.T) {
+	const count = 256
+	allocations := testing.AllocsPerRun(10, func() {
+		joins := make([]chan struct{}, count)
+		for i := range joins {
+			joins[i] = make(chan struct{})
+		}
+		go func() {
+			for _, join := range joins {
+				// AllocsPerRun uses one processor, so the release now reaches this join, and waits for it.
+				runtime.Gosched()
+				close(join)
+			}
+		}()
+		awaitJoins(joins)
+	})
+	if beyondChannels := allocations - count; beyondChannels > 10 {
+		t.Fatalf("waiting for %d joins takes %v allocations", count, beyondChannels)
 	}
 }
