@@ -12,6 +12,7 @@ from . import _arguments, _native, _signals
 from ._arguments import Key
 from ._codec import DEFAULT, Codec
 from ._errors import Busy, Error, Lost, Unavailable
+from ._fencing_tokens import TokenCopies
 from ._logger import log
 from ._pickling import Rebuilt
 
@@ -187,12 +188,16 @@ class SetHold(Hold):
     def __init__(self, held: _native.Held, keys: dict[Key, bytes], codec: Codec = DEFAULT) -> None:
         super().__init__(held, codec)
         self._keys = keys
+        self._tokens: TokenCopies | None = None
 
     @property
     def fencing_tokens(self) -> dict[Key, int]:
-        """The fencing token of each key."""
-        by_key = dict(zip(self._held.keys(), self._held.fencing_tokens(), strict=True))
-        return {key: by_key[on_server] for key, on_server in self._keys.items()}
+        """The fencing token of each key. Changing the dict does not affect the guard."""
+        if self._tokens is None:
+            by_key = dict(zip(self._held.keys(), self._held.fencing_tokens(), strict=True))
+            tokens = {key: by_key[on_server] for key, on_server in self._keys.items()}
+            self._tokens = TokenCopies(tokens)
+        return self._tokens.take()
 
     def __repr__(self) -> str:
         return f"<{type(self).__module__}.{type(self).__name__} {list(self._keys)!r}>"

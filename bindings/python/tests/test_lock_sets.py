@@ -1,5 +1,11 @@
 """Several keys under one guard."""
 
+import copy
+import json
+import operator
+import pickle
+import weakref
+
 import pytest
 
 import tenure
@@ -43,3 +49,49 @@ def test_the_loss_of_one_key_loses_the_set_and_frees_the_others(client, server, 
         server.delete(second)
         guard.lost()
     until(lambda: server.is_clean(first))
+
+
+def test_a_loop_over_the_keys_copies_no_fencing_tokens(client, key):
+    keys = [f"{key}:{number}" for number in range(300)]
+    with client.lock_all(keys).acquire() as guard:
+        kept = guard.fencing_tokens
+        first = weakref.ref(guard.fencing_tokens)
+        for key in keys:
+            assert guard.fencing_tokens[key] == kept[key]
+        assert guard.fencing_tokens is first()
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        lambda tokens: operator.setitem(tokens, "a", 0),
+        lambda tokens: operator.delitem(tokens, "a"),
+        lambda tokens: operator.ior(tokens, {"c": 0}),
+        lambda tokens: tokens.clear(),
+        lambda tokens: tokens.pop("a"),
+        lambda tokens: tokens.popitem(),
+        lambda tokens: tokens.setdefault("c", 0),
+        lambda tokens: tokens.update(copy=0),
+    ],
+)
+def test_a_change_of_the_fencing_tokens_reaches_nobody_else(connect, url, key, change):
+    with connect(url, prefix=key).lock_all(["a", "b"]).acquire() as guard:
+        original = dict(guard.fencing_tokens)
+        change(guard.fencing_tokens)
+        assert guard.fencing_tokens == original
+
+        ours, theirs = guard.fencing_tokens, guard.fencing_tokens
+        expected = dict(original)
+        assert (change(ours), ours) == (change(expected), expected)
+        assert theirs == guard.fencing_tokens == original
+
+
+def test_the_fencing_tokens_are_a_dict(connect, url, key):
+    with connect(url, prefix=key).lock_all(["b", "a"]).acquire() as guard:
+        tokens = guard.fencing_tokens
+    plain = {"b": tokens["b"], "a": tokens["a"]}
+    assert isinstance(tokens, dict)
+    assert (json.dumps(tokens), repr(tokens)) == (json.dumps(plain), repr(plain))
+    for other in [pickle.loads(pickle.dumps(tokens)), copy.deepcopy(tokens), tokens.copy()]:
+        assert (type(other), other) == (dict, plain)
+    assert guard.fencing_tokens == plain
