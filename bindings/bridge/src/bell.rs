@@ -50,7 +50,10 @@ impl Bell {
     pub(crate) fn ring(&self, call: Option<u64>) {
         let mut woken = locked(&self.woken);
         let has_rung = !woken.is_empty();
-        woken.extend(call);
+        // A call that waits for several replies is woken by each, but needs only one poll.
+        if woken.last() != call.as_ref() {
+            woken.extend(call);
+        }
         drop(woken);
         if !(has_rung && self.rings_once_per_batch) {
             (self.ring)();
@@ -72,5 +75,21 @@ struct BellPull {
 impl Wake for BellPull {
     fn wake(self: Arc<Self>) {
         self.bell.ring(self.call);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_call_that_is_woken_many_times_in_a_row_is_reported_once() {
+        let bell = Bell::new(|| {});
+        for call in [7, 7, 7, 8] {
+            bell.ring(Some(call));
+        }
+        assert_eq!(bell.take_woken(), [7, 8]);
+        bell.ring(Some(8));
+        assert_eq!(bell.take_woken(), [8]);
     }
 }

@@ -68,7 +68,7 @@ use std::{
 };
 
 use tenure_core::{LockKey, Token, Ttl};
-use tokio::sync::oneshot;
+use tokio::{sync::oneshot, task::Unconstrained};
 
 use self::{
     admission::Admission,
@@ -300,17 +300,26 @@ impl Engine {
         &self,
         command: impl FnOnce(oneshot::Sender<T>) -> Command,
     ) -> Option<T> {
+        let answer = self.submit(command).await;
+        answer.await.ok()
+    }
+
+    /// The first half of [`ask`](Self::ask): sends a command once the engine has room for it.
+    /// Returns the future of its reply, which fails if the engine has stopped.
+    pub(crate) async fn submit<T>(
+        &self,
+        command: impl FnOnce(oneshot::Sender<T>) -> Command,
+    ) -> Unconstrained<oneshot::Receiver<T>> {
+        let (reply, answer) = oneshot::channel();
         // Check before waiting for an admission permit: in a forked child, no engine would ever
         // free one.
-        if !self.is_alive() {
-            return None;
+        if self.is_alive() {
+            let command = command(reply);
+            let admitted = self.0.admission.admit(&command);
+            let permit = tokio::task::unconstrained(admitted).await;
+            self.0.inbox.send_with(command, permit);
         }
-        let (reply, answer) = oneshot::channel();
-        let command = command(reply);
-        let admitted = self.0.admission.admit(&command);
-        let permit = tokio::task::unconstrained(admitted).await;
-        self.0.inbox.send_with(command, permit);
-        tokio::task::unconstrained(answer).await.ok()
+        tokio::task::unconstrained(answer)
     }
 
     /// Runs work on the engine's thread until it ends, or the caller stops waiting. `None` if the

@@ -8,10 +8,12 @@
 
 use futures_util::future::join_all;
 use tenure_core::{Timestamp, Wait};
+use tracing::Instrument as _;
 
 use super::{
     Lock, Missed,
     run::unless,
+    set_answers::all_answers,
     set_entries::{Entry, entries},
     set_guard::LockSetGuard,
     wait_budget::{WaitBudget, sleep_until},
@@ -20,6 +22,7 @@ use crate::{
     clock,
     engine::{AcquireKind, Command, ONE_ATTEMPT, Rank},
     error::{AcquireError, Loss},
+    event,
     guard::LockGuard,
 };
 
@@ -65,9 +68,11 @@ async fn acquire_each(
         let waits = next.len() == 1;
         let wait = if waits { budget.left() } else { ONE_ATTEMPT };
         let rank = guard.guards().filter_map(|held| held.cell().rank()).min();
-        let requests: Vec<_> = next.iter().map(|it| acquire(it, wait, budget, rank)).collect();
+        let requests: Vec<_> = next.iter().map(|it| ask_for(it, wait, budget, rank)).collect();
+        // Boxed, since the future of each waiter must stay small.
+        let answers = Box::pin(async { all_answers(join_all(requests).await).await });
         let lost = keep_until_lost(entries, guard, &mut postponed);
-        let results = unless(join_all(requests), lost).await.map_err(AcquireError::Lost)?;
+        let results = unless(answers, lost).await.map_err(AcquireError::Lost)?;
         let is_last = waits || budget.is_over();
         at_once *= GROWTH;
         // Leaving this loop drops the later results, which releases their locks.
@@ -117,19 +122,29 @@ async fn keep_until_lost(
     }
 }
 
-/// Acquires one lock of a set. Its minimum and maximum hold begin only in
-/// [`LockSetGuard::complete`].
-async fn acquire(
+/// Sends the request for one lock of a set, and returns the future of its result. The lock's
+/// minimum and maximum hold begin only in [`LockSetGuard::complete`].
+async fn ask_for(
     Entry { lock, max_stall, .. }: &Entry,
     wait: Wait,
     budget: &WaitBudget,
     rank_of_set: Option<Rank>,
-) -> Result<Result<LockGuard, Missed>, AcquireError> {
-    let mut request = lock.acquire_request(AcquireKind::IfFree, wait)?;
-    request.settings.max_hold = *max_stall;
-    request.deadline = budget.answer_by();
-    request.ranking.rank_of_set = rank_of_set;
-    lock.ask_for_lease(request, |request, reply| Command::Acquire { request, reply }).await
+) -> impl Future<Output = Result<Result<LockGuard, Missed>, AcquireError>> {
+    let sent = async {
+        let mut request = lock.acquire_request(AcquireKind::IfFree, wait)?;
+        request.settings.max_hold = *max_stall;
+        request.deadline = budget.answer_by();
+        request.ranking.rank_of_set = rank_of_set;
+        let key = request.key.clone();
+        let span = event::acquisition(&request.key, &request.class);
+        let answer = lock.engine.submit(|reply| Command::Acquire { request, reply }).await;
+        Ok::<_, AcquireError>((key, answer.instrument(span)))
+    };
+    let sent = sent.await;
+    async move {
+        let (key, answer) = sent?;
+        lock.lease_in(answer.await.ok(), key)
+    }
 }
 
 /// The factor by which the number of keys tried at once grows. With it, the largest set of free

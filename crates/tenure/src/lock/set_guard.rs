@@ -5,7 +5,7 @@ use std::{fmt, sync::Arc, time::Duration};
 use futures_util::future::join_all;
 use tenure_core::{LockKey, Timestamp};
 
-use super::{Lock, set_entries::Entry};
+use super::{Lock, set_answers::all_answers, set_entries::Entry};
 use crate::{
     engine::LeaseGroup,
     error::{ExtendError, Loss, ReleaseError, RenewalFailure, RevalidateError},
@@ -196,7 +196,7 @@ impl LockSetGuard {
     pub async fn release(self) -> Result<(), ReleaseError> {
         let releases: Vec<_> =
             self.into_guards().into_iter().map(LockGuard::send_release).collect();
-        loss_first(join_all(releases).await, |error| matches!(error, ReleaseError::NotHeld(_)))
+        loss_first(all_answers(releases).await, |error| matches!(error, ReleaseError::NotHeld(_)))
     }
 
     pub(super) fn guards(&self) -> impl Iterator<Item = &LockGuard> {

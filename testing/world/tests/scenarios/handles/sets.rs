@@ -1,8 +1,13 @@
 //! A set is acquired whole, in few round trips, or leaves nothing held.
 
 use std::{
-    future::pending,
-    task::{Context, Waker},
+    future::{pending, poll_fn},
+    pin::pin,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
+    task::{Context, Wake, Waker},
 };
 
 use tenure::{
@@ -356,6 +361,45 @@ fn a_thousand_free_keys_take_a_few_round_trips_and_share_scripts() {
 
     assert!(few_trips <= 4 && trips <= 5, "{few_trips} and {trips} round trips");
     assert!(scripts <= 12 * few_scripts && scripts < 100, "{few_scripts} and {scripts} scripts");
+}
+
+/// A waker that counts its wake-ups, and passes them on.
+struct Counting {
+    wakes: Arc<AtomicUsize>,
+    inner: Waker,
+}
+
+impl Wake for Counting {
+    fn wake(self: Arc<Self>) {
+        self.wakes.fetch_add(1, Ordering::Relaxed);
+        self.inner.wake_by_ref();
+    }
+}
+
+/// Returns the output of a future, and how often it was woken.
+async fn with_wakes<T>(future: impl Future<Output = T>) -> (T, usize) {
+    let wakes = Arc::new(AtomicUsize::new(0));
+    let mut future = pin!(future);
+    let output = poll_fn(|cx| {
+        let counting = Counting { wakes: Arc::clone(&wakes), inner: cx.waker().clone() };
+        future.as_mut().poll(&mut Context::from_waker(&Arc::new(counting).into()))
+    });
+    (output.await, wakes.load(Ordering::Relaxed))
+}
+
+/// Each wake-up costs Node.js and Python a turn of their event loop.
+#[test]
+fn a_set_wakes_its_caller_once_for_each_round_trip() {
+    let world = World::new();
+    let server = world.server();
+    let alice = connected(&world, "alice", &server.url());
+    alice.route_to(&server).delay_replies(ms(5));
+    for (count, round_trips) in [(25, 3), (500, 4)] {
+        let (guard, acquiring) = world.finish(with_wakes(numbered(&alice, count).acquire()));
+        let (released, releasing) = world.finish(with_wakes(guard.unwrap().release()));
+        released.unwrap();
+        assert_eq!((acquiring, releasing), (round_trips, 1), "{count} keys");
+    }
 }
 
 #[test]
