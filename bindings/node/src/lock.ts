@@ -227,14 +227,17 @@ export function readerOf(lock: Lock): Lock {
 export class LockSet extends BaseLock<SetGuard> {
   /** The keys, without the client's prefix. */
   readonly keys: readonly (string | Uint8Array)[];
-  /** Each of `keys` as the servers know it, with the prefix, in hexadecimal. */
-  readonly #onServers: string[];
+  /** The client's prefix, in hexadecimal. */
+  readonly #prefix: string;
+  /** A copy of `keys`, which a later change of the caller's bytes does not reach. */
+  readonly #keysAsGiven: native.Key[];
 
   /** @internal */
   constructor(callers: Callers, set: native.LockSet, keys: native.Key[], prefix: native.Key) {
     super(callers, set);
     this.keys = keys;
-    this.#onServers = keys.map((key) => hex(prefix) + hex(key));
+    this.#prefix = hex(prefix);
+    this.#keysAsGiven = keys.map((key) => (typeof key === "string" ? key : Buffer.from(key)));
   }
 
   /** @internal */
@@ -244,7 +247,10 @@ export class LockSet extends BaseLock<SetGuard> {
 
   /** @internal */
   protected override callersKey(onServers: Uint8Array): string | Uint8Array {
-    return this.keys[this.#onServers.indexOf(hex(onServers))] ?? onServers;
+    // Encode the keys only now, since that is slow, and most sets are never busy.
+    const wanted = hex(onServers);
+    const index = this.#keysAsGiven.findIndex((key) => this.#prefix + hex(key) === wanted);
+    return this.keys[index] ?? onServers;
   }
 }
 
