@@ -143,6 +143,26 @@ fn a_lock_that_is_held_for_a_whole_period_is_reported_with_its_holder() {
 }
 
 #[test]
+fn each_warning_names_the_holder_of_its_own_period() {
+    let world = World::new();
+    let url = world.server().url();
+    before_full_hour(&world, secs(5));
+    let [bob, carol] = ["bob", "carol"].map(|name| world.client(name, &url));
+    let guard = world.finish(job(&bob, "backup").acquire()).unwrap();
+    // Carol joins the queue before Alice, so the lock changes hands without a run.
+    let restore = job(&carol, "restore");
+    let restoring = carol.start(async move { restore.acquire().await });
+    let _alice = Instance::start(&world, "alice", &url, &Period::every(MINUTE), ms(1));
+
+    world.advance(secs(90));
+    world.finish(guard.release()).unwrap();
+    let _guard = world.finish(restoring).unwrap();
+    world.advance(MINUTE);
+
+    assert_eq!(held(&world), ["alice 00:00 00:00 backup", "alice 01:00 01:00 restore"]);
+}
+
+#[test]
 fn an_overrun_is_reported_by_its_instance_and_by_those_that_wait() {
     let world = World::new();
     let url = world.server().url();
