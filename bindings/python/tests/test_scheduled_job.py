@@ -477,6 +477,37 @@ def test_an_exit_lets_the_running_job_finish_before_earlier_hooks(programs, url,
     assert last_run(server, key) == "1 succeeded"
 
 
+def test_an_exit_stops_all_jobs_before_it_waits_for_a_run(programs, url, server, key):
+    def program(url, idle_keys, busy_keys, length, patience):
+        client = tenure.Client(url, **OPTIONS)
+        period = tenure.Period.every(length)
+        for key in idle_keys:
+            tenure.ScheduledJob(client.lock(key), period, print).start()
+        idle = [thread for thread in threading.enumerate() if ":idle:" in thread.name]
+        assert len(idle) == len(idle_keys)
+        all_have_begun = threading.Barrier(len(busy_keys) + 1)
+
+        def work(run):
+            all_have_begun.wait()
+            for thread in idle:
+                thread.join(patience)
+                if thread.is_alive():
+                    print(f"{thread.name} was not stopped")
+                    os._exit(1)
+
+        for key in busy_keys:
+            tenure.ScheduledJob(client.lock(key), period, work, catch_up=None).start()
+        all_have_begun.wait()
+
+    # The exit takes the jobs in no fixed order, so there are several of each kind.
+    idle_keys = [f"{key}:idle:{number}" for number in range(8)]
+    busy_keys = [f"{key}:busy:{number}" for number in range(4)]
+    for one in busy_keys:
+        store_run(server, one, YEAR, periods_ago=1)
+    assert programs.start(program, url, idle_keys, busy_keys, YEAR, PATIENCE).wait() == (0, [])
+    assert [last_run(server, one) for one in busy_keys] == ["1 succeeded"] * len(busy_keys)
+
+
 @pytest.mark.skipif(not hasattr(signal, "setitimer"), reason="needs signals")
 def test_an_exit_lets_the_job_finish_after_a_signal_has_interrupted_stop(
     programs, url, server, key
