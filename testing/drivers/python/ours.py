@@ -88,6 +88,26 @@ class Program(Generic[L, G]):
         return "held"
 
 
+class YearlyJob:
+    """The loop of a yearly job with one retry, whose runs last until an order ends them."""
+
+    # In seconds. Longer than a year, so that the loop catches up on the latest scheduled time.
+    CATCH_UP = 400 * 24 * 3600
+
+    def __init__(self) -> None:
+        self.begun = 0
+        self.may_end = threading.Event()
+
+    def start(self, lock: tenure.Lock) -> None:
+        """Starts the loop in its own thread."""
+        period = tenure.Period.cron("@yearly", "UTC", retries=1)
+        tenure.ScheduledJob(lock, period, self._work, catch_up=self.CATCH_UP).start()
+
+    def _work(self, _run: tenure.Run) -> None:
+        self.begun += 1
+        self.may_end.wait()
+
+
 class BlockingProgram(Program[tenure.Lock, tenure.Guard]):
     """Obeys in the main thread, where Ctrl-C cancels a call."""
 
@@ -97,6 +117,7 @@ class BlockingProgram(Program[tenure.Lock, tenure.Guard]):
         self._waits: dict[str, Future[tenure.Guard]] = {}
         self._answered = threading.Event()
         self._is_cancellable = False
+        self._job = YearlyJob()
 
     def run(self) -> None:
         """Obeys orders until the input ends."""
@@ -157,6 +178,14 @@ class BlockingProgram(Program[tenure.Lock, tenure.Guard]):
                 return loop.in_threads([lock.acquire for lock in self._locks_of(loop)])
             case ["feature", *rest]:
                 return Feature(*rest).in_threads(self._client)
+            case ["job", key]:
+                self._job.start(self._lock(key))
+                return "started"
+            case ["runs"]:
+                return f"runs {self._job.begun}"
+            case ["end-runs"]:
+                self._job.may_end.set()
+                return "set"
         return self._obey_at_once(words)
 
 

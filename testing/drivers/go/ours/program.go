@@ -28,6 +28,7 @@ type program struct {
 	waits  map[string]chan acquisition
 	// By a server's address, where its connections go instead.
 	detours sync.Map
+	job     *yearlyJob
 }
 
 type acquisition struct {
@@ -62,6 +63,14 @@ func (p *program) obey(ctx context.Context, words []string) (string, error) {
 		return turns.Buyers(p.seller(), words[1:])
 	case "feature":
 		return p.repeatOperation(ctx, words[1:])
+	case "job":
+		p.job = startJob(p.lock(words[1]))
+		return "started", nil
+	case "runs":
+		return p.job.runs(), nil
+	case "end-runs":
+		close(p.job.mayEnd)
+		return "set", nil
 	case "block":
 		fmt.Println("blocked")
 		for {

@@ -8,6 +8,7 @@ mod bus;
 mod cloud;
 mod failovers;
 mod failures;
+mod job_failover;
 mod moving_data;
 mod partitions;
 mod plans;
@@ -67,11 +68,13 @@ pub fn run(args: &[String]) -> Result<bool, Trouble> {
     let mut selected = Case::all(selection, seed, storm);
     let mut shops = shop::Case::all(selection, seed);
     let mut compared = shop::plain_lock::Case::all(selection, seed);
+    let mut jobs = job_failover::Case::all(selection, seed);
     let is_wanted = |name: String| words.iter().all(|word| name.contains(word));
     selected.retain(|case| is_wanted(case.name()));
     shops.retain(|case| is_wanted(case.name()));
     compared.retain(|case| is_wanted(case.name()));
-    if selected.is_empty() && shops.is_empty() && compared.is_empty() {
+    jobs.retain(|case| is_wanted(case.name()));
+    if selected.is_empty() && shops.is_empty() && compared.is_empty() && jobs.is_empty() {
         let advice = "with --all, each plan has a case for every client and version";
         return Err(format!("no selected case has {words:?} in its name; {advice}").into());
     }
@@ -80,6 +83,7 @@ pub fn run(args: &[String]) -> Result<bool, Trouble> {
             client.prepare()?;
         }
     }
+    jobs.iter().try_for_each(job_failover::Case::prepare)?;
     if selected.iter().any(Case::detects_races) {
         build_go_race_program()?;
     }
@@ -91,8 +95,12 @@ pub fn run(args: &[String]) -> Result<bool, Trouble> {
     let mut have_passed = true;
     for load in [Load::Idle, Load::Light, Load::Heavy, Load::Crowd] {
         let group = selected.extract_if(.., |case| Load::of(&case.plan) == load);
-        let trials: Vec<_> =
+        let mut trials: Vec<_> =
             group.map(|case| failures.trial(case.name(), move || case.check())).collect();
+        if load == Load::Idle {
+            let jobs = jobs.iter().copied();
+            trials.extend(jobs.map(|case| failures.trial(case.name(), move || case.check())));
+        }
         if !trials.is_empty() {
             have_passed &= cases::run(trials, "", load.runs_per_processor())?;
         }
