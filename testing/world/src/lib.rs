@@ -33,7 +33,8 @@
 //! # Random runs
 //!
 //! [`Plan::of`] draws callers, faults and administration from a seed. [`Plan::run`] checks the
-//! rules after every event, and [`Plan::shrunk`] reduces a plan that breaks one.
+//! rules after every event, and [`Plan::shrunk`] reduces a plan that breaks one. A [`LoopPlan`]
+//! does the same for three instances of a job's loop.
 //!
 //! # What is not simulated
 //!
@@ -73,7 +74,7 @@ pub use self::{
     logs::Logged,
     network::Gated,
     proxy::ProxyKind,
-    runs::{Breach, Plan, Run},
+    runs::{Breach, LoopPlan, LoopRun, Plan, Run, Situation},
     server::{Instead, Received, Speed, Trouble, Value},
     task::{Task, drop_at, now, sleep, timeout},
     world::World,

@@ -5,7 +5,7 @@
 //! and callers give up at any time. In other plans, an operator works on the servers
 //! (`operated.rs`), replicas come and go (`churn.rs`), a crowd overloads a lock (`crowds.rs`), or a
 //! minority of a quorum fails (`minority.rs`). Most plans also run with holders that read and commit
-//! (`ledger.rs`).
+//! (`ledger.rs`). The loop of a job has plans and rules of its own (`loops`).
 //!
 //! A plan is drawn before the run ([`Plan::of`]), and determines everything that happens in it. So
 //! a plan that breaks a rule can be reduced part by part, and its story can be told.
@@ -22,6 +22,7 @@ mod impairment;
 mod invariants;
 mod ledger;
 mod leftovers;
+mod loops;
 mod maintenance;
 mod meeting;
 mod minority;
@@ -37,7 +38,12 @@ mod sharing;
 mod shrink;
 mod stage;
 
-pub use self::{breach::Breach, plan::Plan, run::Run};
+pub use self::{
+    breach::Breach,
+    loops::{LoopPlan, LoopRun, Situation},
+    plan::Plan,
+    run::Run,
+};
 
 #[cfg(test)]
 mod tests;

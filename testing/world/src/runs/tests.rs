@@ -6,10 +6,10 @@ use std::{
 };
 
 use tenure_core::Share;
-use tenure_testkit::{scale, soak_seed};
+use tenure_testkit::{is_soak, scale, soak_seed};
 
 use super::{
-    Run, crossings, crowds,
+    LoopPlan, Run, Situation, crossings, crowds,
     ledger::GUARDED_DATA,
     minority, operated,
     plan::{ClientPlan, Plan, PlannedFault, PlannedFaultKind, PlannedHold, stopped_waiters},
@@ -387,6 +387,15 @@ fn a_server_that_lost_its_data_does_not_make_a_job_run_again() {
 #[test]
 fn one_of_the_hosts_that_start_together_runs_the_job() {
     none_breaks_a_rule(500, crossings::jobs_together);
+}
+
+/// Only the soak has enough plans to be sure of each situation. The scenarios have chosen seeds.
+#[test]
+fn the_loops_of_a_job_break_no_rule() {
+    let reached = LoopPlan::check(seeds(480));
+    if is_soak() {
+        assert_eq!(reached, Situation::ALL.into());
+    }
 }
 
 #[test]

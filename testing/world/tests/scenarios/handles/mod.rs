@@ -8,6 +8,7 @@ mod elections;
 mod job_results;
 mod job_ticks;
 mod jobs;
+mod loop_plans;
 mod missed_runs;
 mod next_run;
 mod options;
