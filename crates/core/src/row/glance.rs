@@ -49,7 +49,10 @@ impl Sighting {
     pub fn of_rows(at: NodeTime, mut lock: Row, last_run: Row) -> Self {
         lock.expire(at);
         let is_overloaded = lock.is_overloaded(at);
-        Self { is_overloaded, ..Self::new(lock.inspect(at), record_in(last_run, at)) }
+        Self {
+            is_overloaded,
+            ..Self::new(lock.inspect(at, Inspection::MAX_WAITERS), record_in(last_run, at))
+        }
     }
 
     /// Adds the record of the last run on a cron schedule, which it reads from `row`.

@@ -188,7 +188,7 @@ impl Row {
                 outbox.notify_all(key, &reply);
                 reply
             }
-            Op::Inspect(_) => Reply::Inspected(self.inspect(at)),
+            Op::Inspect(inspect) => Reply::Inspected(self.inspect(at, inspect.max_waiters)),
             Op::Renew(leases) => {
                 Reply::Renewed(leases.iter().map(|lease| self.renew(at, lease)).collect())
             }
@@ -414,10 +414,10 @@ impl Row {
         self.is_cancelled(token).then_some(Reply::Cancelled)
     }
 
-    fn inspect(&self, at: NodeTime) -> Inspection {
+    fn inspect(&self, at: NodeTime, max_waiters: usize) -> Inspection {
         let mut waiters = self.waiters();
         let waiting = Some(u64::try_from(waiters.len()).unwrap_or(u64::MAX));
-        waiters.truncate(Inspection::MAX_WAITERS);
+        waiters.truncate(max_waiters);
         let queue = self.queue_is_foreign().then_some(FenceFault::Queue);
         let value = self.lock.as_ref().map(|stored| &stored.value);
         Inspection {

@@ -2,9 +2,9 @@
 
 use super::word::CallWord::{self, Bytes, Fence, Member, Negative, Number, Queue, Report, Shares};
 use crate::{
-    Confirm, ForceRelease, Inspect, Inspection, LockKey, MARKER_KEY, MarkerCheck, MarkerMode, Op,
-    Poll, ReadRecord, RecordName, RenewRequest, ReplicaHistory, Retention, TouchReceipt, Ttl,
-    WaiterInfo, WriteRecord, wire,
+    Confirm, ForceRelease, Inspect, LockKey, MARKER_KEY, MarkerCheck, MarkerMode, Op, Poll,
+    ReadRecord, RecordName, RenewRequest, ReplicaHistory, Retention, TouchReceipt, Ttl, WaiterInfo,
+    WriteRecord, wire,
 };
 
 /// A callback that receives the next keys or arguments of a request.
@@ -141,8 +141,8 @@ pub(super) fn of_op(op: &Op, proves_rights: bool, add: WordSink<'_>) {
                 policy.other_libraries.into(),
             ]);
         }
-        Op::Inspect(Inspect { allow_stale, .. }) => {
-            add(&[Number(Inspection::MAX_WAITERS as u64), allow_stale.into()]);
+        Op::Inspect(Inspect { allow_stale, max_waiters, .. }) => {
+            add(&[Number(*max_waiters as u64), allow_stale.into()]);
         }
         Op::WriteRecord(WriteRecord { token, record, keep, keep_last, .. }) => {
             add(&[token.into(), Bytes(&record.to_bytes()), keep.into(), keep_last.into()]);

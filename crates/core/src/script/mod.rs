@@ -260,7 +260,7 @@ mod tests {
                 timeouts: None,
             },
             Op::ForceRelease(ForceRelease { key: key(), token: token(), policy, any: true }),
-            Op::Inspect(Inspect { key: key(), allow_stale: true }),
+            Op::Inspect(Inspect::with_waiters(key(), true)),
             Op::ReadRecord(ReadRecord { key: key(), name: name() }),
             Op::WriteRecord(WriteRecord {
                 key: key(),

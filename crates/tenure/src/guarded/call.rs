@@ -233,7 +233,7 @@ impl GuardedCall {
 /// guarded call returns, and [`Lock::run`](crate::Lock::run) would then drop the work before it
 /// sees the refusal.
 async fn loss_at_server(lease: &Lease) -> Option<Option<LossReason>> {
-    let inspect = ops::Inspect { key: lease.key().clone(), allow_stale: false };
+    let inspect = ops::Inspect::of_holder(lease.key().clone());
     // Any value will do for `max_ttl`, since only a quorum uses it.
     let max_ttl = Ttl::new(CommitReceipt::TTL).ok()?;
     let asked = lease.engine().ask(|reply| Command::Inspect { inspect, max_ttl, reply });

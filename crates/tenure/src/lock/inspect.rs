@@ -1,6 +1,6 @@
 //! What servers report about a lock, and whether they would grant it.
 
-use tenure_core::{Inspection, Token};
+use tenure_core::{Inspection, LockKey, Token};
 
 use super::Lock;
 use crate::{
@@ -35,7 +35,7 @@ impl Lock {
     /// # }).unwrap();
     /// ```
     pub async fn inspect(&self) -> Result<Inspection, InspectError> {
-        self.read_state(false).await
+        self.read_state(|key| ops::Inspect::with_waiters(key, false)).await
     }
 
     /// Like [`Lock::inspect`], but also reads at a replica, or as a user without write permission.
@@ -53,13 +53,13 @@ impl Lock {
     ///
     /// Cancel safe: it changes nothing.
     pub async fn inspect_stale(&self) -> Result<Inspection, InspectError> {
-        self.read_state(true).await
+        self.read_state(|key| ops::Inspect::with_waiters(key, true)).await
     }
 
-    /// As [`Lock::inspect`], for callers that interpret the state: other data at the key is an
-    /// error.
+    /// As [`Lock::inspect`], for callers that interpret the state: it lists no waiters, and other
+    /// data at the key is an error.
     pub(super) async fn inspect_lock(&self) -> Result<Inspection, InspectError> {
-        let inspection = self.inspect().await?;
+        let inspection = self.read_state(ops::Inspect::of_holder).await?;
         match inspection.held {
             Some(held) if held.is_data() => {
                 Err(InspectError::NotALock { key: self.inspected_key()?, found: held.holder })
@@ -68,9 +68,12 @@ impl Lock {
         }
     }
 
-    async fn read_state(&self, allow_stale: bool) -> Result<Inspection, InspectError> {
+    async fn read_state(
+        &self,
+        op_for: impl FnOnce(LockKey) -> ops::Inspect,
+    ) -> Result<Inspection, InspectError> {
         let request = self.inspected_request()?;
-        let inspect = ops::Inspect { key: request.key.clone(), allow_stale };
+        let inspect = op_for(request.key.clone());
         let max_ttl = request.max_ttl;
         self.ask_nodes(&request.key, |reply| Command::Inspect { inspect, max_ttl, reply }).await
     }
