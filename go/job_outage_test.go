@@ -38,10 +38,18 @@ func TestAResultOutlastsAnOutageWhileItsLeaseLasts(t *testing.T) {
 		cancel()
 		w.ends(running, JobRan)
 		w.ends(waiting, JobDone)
+	})
+}
 
-		u = w.hostWithTTL(failoverTTL)
-		w.calls(u, Period{Name: "v7"}, endingInOutage(u, time.Minute, errOfJob), JobRan, errOfJob)
-		w.hasRecorded("1 failed")
+func TestAFailureIsGivenUpAfterTenSecondsAndItsRunIsRetried(t *testing.T) {
+	forJobsOnOneServer(t, func(w *jobWorld) {
+		u := w.hostWithTTL(failoverTTL)
+		began := time.Now()
+		w.calls(u, nightlyTwice, endingInOutage(u, time.Minute, errOfJob), JobRan, errOfJob, ErrUnavailable)
+		w.check(time.Since(began) < 2*shortOutage, "the call took %v", time.Since(began))
+
+		w.ends(w.begin(w.Context(), w.host(), nightlyTwice, time.Hour, succeeding), JobRan)
+		w.hasRecorded("2 succeeded")
 	})
 }
 

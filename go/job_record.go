@@ -66,9 +66,10 @@ func (r *startedRun) finish(hasSucceeded bool) error {
 	result := job.Result(r.start, hasSucceeded, r.elapsed())
 	end := clock.Now().Add(guard.lock.options.TTL)
 	err := r.insistOn(guard.values, result, shortOutage, ignoreFailure)
-	// A release without the result would let the job run again, so keep trying for as long as the lease can outlast an
-	// outage. The limit is for a server that renews the lease, and refuses only the record.
-	goesOn := isOutage(err) && guard.Err() == nil && client.closing.Err() == nil && clock.Until(end) > 0
+	// A release without the record of a success would let the job run again, so keep trying for as long as the lease can
+	// outlast an outage. The limit is for a server that renews the lease, and refuses only the record. A failed run is
+	// retried alike with or without its record, so work that ctx has interrupted need not wait.
+	goesOn := hasSucceeded && isOutage(err) && guard.Err() == nil && client.closing.Err() == nil && clock.Until(end) > 0
 	if holdsUpClose {
 		// Once the result is recorded, Close may release the lock, and has no loss to report. Further tries count as work,
 		// for which Close waits only briefly.

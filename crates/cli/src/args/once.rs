@@ -211,8 +211,8 @@ if the job has just run with another --every, or with --cron instead of --every 
 once that run has succeeded. If that run fails or does not finish, one of the waiting calls runs CMD
 if --retry permits. --verbose names the host that it waits for. A signal ends the wait.
 
-If the server is down when CMD ends, tenure keeps trying to record the result while the lease lasts:
-for up to --ttl, or 10s if that is longer. After a signal, it tries for only 10s in all.
+If the server is down when CMD ends, tenure keeps trying to record a success while the lease lasts:
+for up to --ttl, or 10s if that is longer. After a failure or a signal, it tries for only 10s.
 
 A CMD that runs longer than its period is not started a second time: the next period's run is
 skipped, or waits, until it has ended.

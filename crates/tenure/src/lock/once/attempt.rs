@@ -201,7 +201,7 @@ impl Lock {
         let withdrawal = withdrawn(&record, due.overridden.as_ref());
         let on_cancel = self.withdraw_when_dropped(guard, call.name, &withdrawal, keep);
         let recorded =
-            self.insist_on_record(guard, call.name, &record, keep, Patience::FOR_START).await;
+            self.insist_on_record(guard, call.name, &record, keep, Patience::BRIEF).await;
         on_cancel.disarm();
         let not_begun = match recorded {
             Ok(Recorded::Written) if !has_ended(guard) => {

@@ -196,13 +196,14 @@ pub(super) struct Patience {
 }
 
 impl Patience {
-    /// For a start or its withdrawal.
-    pub(super) const FOR_START: Self = Self { total: MAX_OUTAGE, per_try: MAX_OUTAGE };
+    /// For a start, its withdrawal, or a failure. Without its record, a failed run counts as
+    /// unfinished and is retried alike, so work that a signal has interrupted need not wait longer.
+    pub(super) const BRIEF: Self = Self { total: MAX_OUTAGE, per_try: MAX_OUTAGE };
 
-    /// For a result: as long as a lease can outlast an outage, since an earlier release would let
+    /// For a success: as long as a lease can outlast an outage, since an earlier release would let
     /// another client repeat the job. Time in which the caller is blocked, and so makes no try, does
     /// not count.
-    pub(super) fn for_result(ttl: Ttl) -> Self {
+    pub(super) fn for_success(ttl: Ttl) -> Self {
         Self { total: ttl.get().max(MAX_OUTAGE), per_try: MAX_TRY }
     }
 }

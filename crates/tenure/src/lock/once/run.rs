@@ -149,10 +149,14 @@ impl PeriodRun {
     /// Dropping the future does not undo the request, and releases the lock in the background.
     pub async fn succeed(self) -> Result<(), ReleaseError> {
         let took = self.took();
-        self.finish(JobState::Succeeded { took }).await
+        let patience = Patience::for_success(self.guard.cell().ttl());
+        self.finish(JobState::Succeeded { took }, patience).await
     }
 
     /// Records that the job failed, with its exit code if it has one, and releases the lock.
+    ///
+    /// During an outage, this keeps trying for 10 s. Other clients then see the run as unfinished,
+    /// and retry it as they would a failed one.
     ///
     /// # Errors
     ///
@@ -164,7 +168,7 @@ impl PeriodRun {
     pub async fn fail(self, code: Option<i32>) -> Result<(), ReleaseError> {
         // The record has whole milliseconds, and zero would look like a withdrawal.
         let took = self.took().max(Duration::from_millis(1));
-        self.finish(JobState::Failed { took, code }).await
+        self.finish(JobState::Failed { took, code }, Patience::BRIEF).await
     }
 
     /// Releases the lock at once and leaves the job to other clients, because it cannot begin here.
@@ -181,7 +185,7 @@ impl PeriodRun {
         // Clear the minimum hold, so that the release frees the lock at once: the work never began.
         self.guard.cell().set_min_hold(None);
         self.record = withdrawn(&self.record, self.due.overridden.as_ref());
-        let recorded = self.record(self.record.state, Patience::FOR_START).await;
+        let recorded = self.record(self.record.state, Patience::BRIEF).await;
         let key = self.guard.key().clone();
         self.guard.release().await?;
         Self::judge(&key, recorded)
@@ -191,8 +195,7 @@ impl PeriodRun {
         self.began.elapsed()
     }
 
-    async fn finish(mut self, state: JobState) -> Result<(), ReleaseError> {
-        let patience = Patience::for_result(self.guard.cell().ttl());
+    async fn finish(mut self, state: JobState, patience: Patience) -> Result<(), ReleaseError> {
         let recorded = self.record(state, patience).await;
         let key = self.guard.key().clone();
         let released = self.guard.release().await;

@@ -72,15 +72,19 @@ fn a_failover_of_half_a_minute_repeats_no_finished_job() {
 }
 
 #[test]
-fn a_result_is_tried_for_a_ttl_or_ten_seconds_and_a_withdrawal_for_ten_seconds() {
-    for (ttl, is_result, seconds) in [(TTL, true, 70), (secs(3), true, 10), (TTL, false, 10)] {
+fn only_a_success_is_tried_for_longer_than_ten_seconds() {
+    type End = fn(&World, PeriodRun) -> Result<(), ReleaseError>;
+    let succeed: End = |world, run| world.finish(run.succeed());
+    let fail: End = |world, run| world.finish(run.fail(None));
+    let withdraw: End = |world, run| world.finish(run.withdraw());
+    let cases = [(TTL, succeed, 70), (secs(3), succeed, 10), (TTL, fail, 10), (TTL, withdraw, 10)];
+    for (ttl, end, seconds) in cases {
         let world = World::new();
         let (server, _alice, run) = running(&world, ttl);
         refuse_records(&server);
         let began = now();
 
-        let ended =
-            if is_result { world.finish(run.fail(None)) } else { world.finish(run.withdraw()) };
+        let ended = end(&world, run);
 
         assert!(matches!(ended, Err(ReleaseError::Unconfirmed(_))), "{ended:?}");
         let took = now().saturating_sub(began);
