@@ -24,6 +24,11 @@ impl Collection {
         self.0.load(Ordering::Acquire) == COLLECTED
     }
 
+    /// Whether the engine has taken the grant back.
+    pub(crate) fn is_forfeited(&self) -> bool {
+        self.0.load(Ordering::Acquire) == FORFEITED
+    }
+
     /// When the grant is forfeited; `None` if it is collected or forfeited already.
     pub(in crate::engine) fn deadline(&self) -> Option<Timestamp> {
         let state = self.0.load(Ordering::Acquire);

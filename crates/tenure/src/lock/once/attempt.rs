@@ -1,7 +1,10 @@
 //! The steps that lead to the start of a job: read its record, take its lock, and decide under the
 //! lock.
 
-use std::ops::ControlFlow::{self, Break, Continue};
+use std::{
+    mem,
+    ops::ControlFlow::{self, Break, Continue},
+};
 
 use tenure_core::{Holder, HolderLabel, JobState, RecordName, Recorded, eviction, wire};
 
@@ -14,7 +17,7 @@ use super::{
 };
 use crate::{
     clock,
-    engine::RecordRead,
+    engine::{ONE_ATTEMPT, RecordRead},
     error::{AcquireError, FailedStep},
     guard::LockGuard,
     lock::{Lock, period::micros, wait_budget::WaitBudget},
@@ -35,9 +38,12 @@ impl Lock {
             // reads the record again: the job may have ended although the lock is still held, as
             // during a minimum hold.
             let is_last = budget.is_over();
+            // After a forfeited grant, the others have had their turn. So try once without a wait,
+            // and keep that grant, or a lone caller that is blocked at every step would never run.
+            let keeps_grant = mem::take(&mut call.has_forfeited) || is_last;
             let terms = GrantTerms {
-                wait: budget.left(),
-                must_be_collected: !is_last,
+                wait: if keeps_grant { ONE_ATTEMPT } else { budget.left() },
+                must_be_collected: !keeps_grant,
                 max_outage: call.max_outage,
             };
             match self.attempt(call, &read, terms).await {
@@ -109,7 +115,9 @@ impl Lock {
             Ok(guard) => guard,
             Err(holder) => return Ok(Once::Running(holder)),
         };
-        match self.begin(&guard, call, time).await? {
+        let begun = self.begin(&guard, call, time).await?;
+        call.has_forfeited = guard.cell().collection().is_forfeited();
+        match begun {
             Continue(start) => {
                 self.begin_min_hold(&guard);
                 Ok(Once::Due(PeriodRun::new(self, guard, call, start)))

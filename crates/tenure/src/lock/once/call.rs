@@ -61,6 +61,8 @@ pub(super) struct Call<'a> {
     pub(super) seen: Seen,
     /// When the call's latest wait for the lock ended without an error, if one has.
     pub(super) answered: Timestamp,
+    /// Whether the engine has taken back the grant of the call's latest attempt.
+    pub(super) has_forfeited: bool,
 }
 
 /// What a call has read, from which a loop tells why it got no run.
@@ -118,6 +120,7 @@ impl<'a> Call<'a> {
             max_outage: None,
             seen: Seen::default(),
             answered: Timestamp::default(),
+            has_forfeited: false,
         }
     }
 

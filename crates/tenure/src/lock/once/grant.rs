@@ -16,8 +16,7 @@ use crate::{
 #[derive(Clone, Copy, Debug)]
 pub(super) struct GrantTerms {
     pub(super) wait: Wait,
-    /// Whether the engine takes the grant back if the call is not polled for a TTL. A call's last
-    /// attempt keeps its grant, since no other attempt could run the job.
+    /// Whether the engine takes the grant back if the call is not polled for a TTL.
     pub(super) must_be_collected: bool,
     /// How long an outage may last before it ends the wait.
     pub(super) max_outage: Option<Duration>,

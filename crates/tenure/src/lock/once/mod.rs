@@ -133,8 +133,8 @@ impl Lock {
     /// belongs to the period in which it began.
     ///
     /// If the call is granted the lock while its future is not polled, as on a blocked executor, the
-    /// lock is released after a TTL. The call then tries again when it is polled. Only its last
-    /// attempt, at the end of the wait, keeps the lock for it.
+    /// lock is released after a TTL. When the call is polled again, it takes the lock if the job
+    /// is still due and the lock is free. That grant is kept for it, as is one at the end of the wait.
     ///
     /// # Errors
     ///

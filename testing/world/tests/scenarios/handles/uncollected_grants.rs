@@ -201,3 +201,20 @@ fn slow_requests_do_not_forfeit_a_grant() {
 
     assert!(matches!(once, Some(Ok(Once::Due(_)))), "{once:?}");
 }
+
+#[test]
+fn a_lone_caller_that_is_blocked_at_every_step_runs_its_job() {
+    in_each(SETUPS, |world, deployment| {
+        let alice = world.client("alice", deployment.url());
+        let mut call = Box::pin(call(job(&alice), HOUR));
+
+        let once = (0..30).find_map(|_| {
+            world.advance(2 * TTL);
+            world.finish(drop_at(0, &mut call))
+        });
+
+        let Some(Ok(Once::Due(run))) = once else { panic!("{once:?}") };
+        assert_eq!((run.attempt(), run.ensure_held().is_ok()), (1, true));
+        assert_no_loss(world);
+    });
+}
