@@ -123,7 +123,8 @@ fn a_repeated_end_of_a_job_never_claims_a_result_that_is_not_recorded() {
     let Once::Due(run) = once else { panic!("it is not due: {once:?}") };
     let lease = run.lease();
     server.kill();
-    assert_eq!(world.finish(run.succeed()).unwrap_err().kind(), ErrorKind::Unavailable);
+    // Unlike a success, a failure is given up while the lease still lasts.
+    assert_eq!(world.finish(run.fail(None)).unwrap_err().kind(), ErrorKind::Unavailable);
     assert_eq!(again(&world, &lease), Err(ErrorKind::Unavailable));
 
     server.start_again();

@@ -94,7 +94,8 @@ impl Call {
             }),
             Self::JobEnd => {
                 let Ok(Once::Due(run)) = world.finish(lock.once(&today)) else { panic!("not due") };
-                boxed(async move { run.succeed().await })
+                // A success would be tried for a TTL, which outlasts the wait for a silent replica.
+                boxed(async move { run.fail(None).await })
             }
             Self::Commit => {
                 let guard = hold(world, &lock);
