@@ -258,21 +258,21 @@ pub struct Inspect {
     /// Answer even if the node cannot confirm that it is a primary, because it is a replica or the
     /// user may not write. [`Inspection::source`](crate::Inspection::source) says which.
     pub allow_stale: bool,
-    /// How many waiters to list at most. They are all counted in any case.
-    pub max_waiters: usize,
+    /// How many waiters to list at most, and how many holders of shares. All are counted.
+    pub max_listed: usize,
 }
 
 impl Inspect {
-    /// An inspection at a primary that lists no waiters, so that a long queue costs it nothing.
+    /// An inspection at a primary that lists no waiters and no shares, so that a crowd costs it nothing.
     #[must_use]
     pub const fn of_holder(key: LockKey) -> Self {
-        Self { key, allow_stale: false, max_waiters: 0 }
+        Self { key, allow_stale: false, max_listed: 0 }
     }
 
-    /// An inspection that lists as many waiters as an [`Inspection`](crate::Inspection) may have.
+    /// An inspection that lists as many waiters and shares as an [`Inspection`](crate::Inspection) may have.
     #[must_use]
     pub const fn with_waiters(key: LockKey, allow_stale: bool) -> Self {
-        Self { key, allow_stale, max_waiters: crate::Inspection::MAX_WAITERS }
+        Self { key, allow_stale, max_listed: crate::Inspection::MAX_WAITERS }
     }
 }
 

@@ -118,13 +118,13 @@ impl Row {
         Some(Duration::from_millis(score - end_score(at, 0)))
     }
 
-    pub(super) fn inspect_shares(&self, at: NodeTime) -> Shares {
+    pub(super) fn inspect_shares(&self, at: NodeTime, max_listed: usize) -> Shares {
         let holder = |(score, token): &(u64, Vec<u8>)| {
             let ttl_left = Duration::from_millis(score - end_score(at, 0));
             Some(ShareHolder { holder: Holder::from_value(token), share: terms(token)?, ttl_left })
         };
         Shares {
-            holders: self.live_shares(at).take(Shares::MAX_LISTED).filter_map(holder).collect(),
+            holders: self.live_shares(at).take(max_listed).filter_map(holder).collect(),
             count: self.live_shares(at).count() as u64,
             permits_in_use: self.live_shares(at).map(|(_, token)| permits_of(token)).sum(),
         }

@@ -188,7 +188,7 @@ impl Row {
                 outbox.notify_all(key, &reply);
                 reply
             }
-            Op::Inspect(inspect) => Reply::Inspected(self.inspect(at, inspect.max_waiters)),
+            Op::Inspect(inspect) => Reply::Inspected(self.inspect(at, inspect.max_listed)),
             Op::Renew(leases) => {
                 Reply::Renewed(leases.iter().map(|lease| self.renew(at, lease)).collect())
             }
@@ -414,16 +414,16 @@ impl Row {
         self.is_cancelled(token).then_some(Reply::Cancelled)
     }
 
-    fn inspect(&self, at: NodeTime, max_waiters: usize) -> Inspection {
+    fn inspect(&self, at: NodeTime, max_listed: usize) -> Inspection {
         let mut waiters = self.waiters();
         let waiting = Some(u64::try_from(waiters.len()).unwrap_or(u64::MAX));
-        waiters.truncate(max_waiters);
+        waiters.truncate(max_listed);
         let queue = self.queue_is_foreign().then_some(FenceFault::Queue);
         let value = self.lock.as_ref().map(|stored| &stored.value);
         Inspection {
             held: self.lock.as_ref().map(|stored| held(stored, at)),
             has_leader: matches!(value, Some(StoredValue::Bytes(value)) if is_of_candidate(value)),
-            shares: self.is_shared().then(|| self.inspect_shares(at)),
+            shares: self.is_shared().then(|| self.inspect_shares(at, max_listed)),
             last_number: self.last_fencing_token().ok().flatten(),
             fault: queue.or_else(|| self.next_fencing_token(at, None).err()),
             waiters,

@@ -141,8 +141,8 @@ pub(super) fn of_op(op: &Op, proves_rights: bool, add: WordSink<'_>) {
                 policy.other_libraries.into(),
             ]);
         }
-        Op::Inspect(Inspect { allow_stale, max_waiters, .. }) => {
-            add(&[Number(*max_waiters as u64), allow_stale.into()]);
+        Op::Inspect(Inspect { allow_stale, max_listed, .. }) => {
+            add(&[Number(*max_listed as u64), allow_stale.into()]);
         }
         Op::WriteRecord(WriteRecord { token, record, keep, keep_last, .. }) => {
             add(&[token.into(), Bytes(&record.to_bytes()), keep.into(), keep_last.into()]);

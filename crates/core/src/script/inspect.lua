@@ -2,8 +2,8 @@
 -- would prevent the next grant.
 --
 -- KEYS    1 lock, 2 fence, 3 queue, 4 shares
--- ARGV    1 request number, 2 maximum number of listed waiters, 3 '1' to answer without proof that
---         this is a primary, else '0'
+-- ARGV    1 request number, 2 maximum number of listed waiters, and of listed shares, 3 '1' to answer
+--         without proof that this is a primary, else '0'
 -- Replies {request, clock (us), 'primary' | 'replica' | 'unverified', number or '',
 --         fault or '': 'type' | 'value' | 'exhausted' | 'queue', waiting, {entry, ticket, ...},
 --         'free' | 'held', value, ms left or -1 | 'type', type, ms left or -1}

@@ -56,10 +56,13 @@ impl Lock {
         self.read_state(|key| ops::Inspect::with_waiters(key, true)).await
     }
 
-    /// As [`Lock::inspect`], for callers that interpret the state: it lists no waiters, and other
-    /// data at the key is an error.
-    pub(super) async fn inspect_lock(&self) -> Result<Inspection, InspectError> {
-        let inspection = self.read_state(ops::Inspect::of_holder).await?;
+    /// As [`Lock::inspect`], for callers that interpret the state: other data at the key is an
+    /// error.
+    pub(super) async fn inspect_lock(
+        &self,
+        op_for: fn(LockKey) -> ops::Inspect,
+    ) -> Result<Inspection, InspectError> {
+        let inspection = self.read_state(op_for).await?;
         match inspection.held {
             Some(held) if held.is_data() => {
                 Err(InspectError::NotALock { key: self.inspected_key()?, found: held.holder })
@@ -70,7 +73,7 @@ impl Lock {
 
     async fn read_state(
         &self,
-        op_for: impl FnOnce(LockKey) -> ops::Inspect,
+        op_for: fn(LockKey) -> ops::Inspect,
     ) -> Result<Inspection, InspectError> {
         let request = self.inspected_request()?;
         let inspect = op_for(request.key.clone());

@@ -1,6 +1,6 @@
 //! A lock that a limited number of clients hold at once.
 
-use tenure_core::{KeyError, LockKey};
+use tenure_core::{Inspect, KeyError, LockKey};
 
 use super::{Lock, LockOptions, mode::Mode};
 use crate::error::InspectError;
@@ -91,7 +91,9 @@ impl Semaphore {
     /// Cancel safe: it changes nothing.
     #[doc(alias("availablePermits", "available_permits"))]
     pub async fn available(&self) -> Result<u32, InspectError> {
-        let inspection = self.permit().inspect_lock().await?;
+        // Only the listed holders show a lower limit.
+        let with_holders = |key| Inspect::with_waiters(key, false);
+        let inspection = self.permit().inspect_lock(with_holders).await?;
         let Some(shares) = inspection.shares else {
             return Ok(if inspection.held.is_some() { 0 } else { self.limit });
         };

@@ -36,6 +36,8 @@ pub(super) fn permits_are_counted_and_take_the_lowest_free_slots(at: &Place) {
     assert_eq!(held.each_ref().map(|guard| guard.lease().slot()), [Some(0), Some(1), Some(2)]);
     assert_eq!(gpus.available().unwrap(), 0);
     assert!(is_refused(&gpus.permit()));
+    let raised = at.client().semaphore(&at.key, 5);
+    assert_eq!(raised.available().unwrap(), 0, "the holders' lower limit applies");
     let [first, second, third] = held;
     third.release().unwrap();
     assert!(is_refused(&gpus.permits(2)));

@@ -29,6 +29,7 @@ pub(crate) fn sequences() -> impl Strategy<Value = Vec<Step>> {
         3 => resume().prop_map(Step::Ask).boxed(),
         6 => of_writer().prop_map(Step::Ask).boxed(),
         2 => Just(Step::Ask(Op::Inspect(Inspect::with_waiters(lock(), false)))),
+        1 => Just(Step::Ask(Op::Inspect(Inspect::of_holder(lock())))),
         5 => clock().prop_map(Step::Clock).boxed(),
         2 => prop_oneof![ended_shares(), waiting_readers()].boxed(),
         2 => foreign_queue.boxed(),
