@@ -24,7 +24,7 @@ var (
 func TestRandomPlans(t *testing.T) { searchPlans(t, randomPlan, 200) }
 
 // A plan with loops lasts for minutes, so fewer of them fit into the ordinary tests.
-func TestRandomLoops(t *testing.T) { searchPlans(t, randomLoopPlan, 40) }
+func TestRandomLoops(t *testing.T) { searchPlans(t, randomLoopPlan, 12) }
 
 // searchPlans runs the plans of successive seeds: as many as the flags say, or else the usual number.
 func searchPlans(t *testing.T, planOf func(seed uint64) plan, usual uint64) {

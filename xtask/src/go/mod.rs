@@ -39,7 +39,8 @@ pub(crate) fn test(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
     run(tool("go", &snippets).args(["vet", "./..."]))?;
     run(tool("go", &snippets).args(["test", "-vet=off", "./..."]))?;
     let mut tests = with_race_detector(&TEST);
-    tests.args(["-skip", CROWDS]);
+    // The limit is for a whole package, and the client's has over 600 tests.
+    tests.args(["-timeout=20m", "-skip", CROWDS]);
     let of_client = run_with_services(tests.args(invocation.args));
     // It fails unless the first version oversells, and the others are exact.
     let shop = run(tool("go", root()).args(["run", "-C", SHOP, "."]));
