@@ -57,8 +57,9 @@ func (g *Guard) renew() {
 		ttl = max(time.Millisecond, time.Duration(g.trustedUntil-sent).Truncate(time.Millisecond))
 	}
 	// Leave the fence key out after a failure. While a slot migrates, a cluster may refuse a script with two keys, and
-	// accept a script with one.
-	withFence := sent >= g.fenceDue && g.failure == nil && !options.ManualRenewal
+	// accept a script with one. The script of a share names all keys anyway.
+	mayExtendFence := g.failure == nil || g.lock.isShare()
+	withFence := sent >= g.fenceDue && mayExtendFence && !options.ManualRenewal
 	g.mu.Unlock()
 
 	failure := g.raiseTTL(g.values, ttl, withFence)

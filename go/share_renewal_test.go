@@ -119,16 +119,62 @@ func TestTroubleAtOneLockCostsNoOtherShareOfItsBatch(t *testing.T) {
 	}
 }
 
-func TestTheRenewalOfAShareExtendsTheFenceKey(t *testing.T) {
+// fenceExtensions counts the renewals of shares that have asked to extend the fence key.
+func (n *network) fenceExtensions() (count int) {
+	retention := fmt.Sprint(wire.FenceRetention.Milliseconds())
+	for _, c := range n.commands() {
+		if c.calls(wire.ShareRenewScript) && slices.Contains(c, retention) {
+			count++
+		}
+	}
+	return count
+}
+
+func TestTheRenewalsOfAShareExtendTheFenceKeyOnceAMinute(t *testing.T) {
 	onOneServer(t, func(w *world) {
-		guard := w.hold(w.user().lock.Reader())
-		// A reader with a short retention does this.
+		w.useVirtualServerClock()
+		u := w.user()
+		guard := w.hold(u.Lock(w.key, Options{TTL: 10 * time.Second}).Reader())
+		// The fence key expires on real time, so shorten its TTL as time would.
 		w.ok(w.admin.PExpire(w.Context(), wire.FenceKey(w.key), time.Minute).Err())
 
-		time.Sleep(ttl / 2)
+		time.Sleep(3*fenceInterval + fenceInterval/2)
 
 		w.ok(guard.Err())
+		w.check(u.fenceExtensions() == 3, "%d of %d renewals have extended the fence key",
+			u.fenceExtensions(), u.count(wire.ShareRenewScript))
 		left := w.admin.PTTL(w.Context(), wire.FenceKey(w.key)).Val()
 		w.check(left > wire.FenceRetention/2, "the fence key has %v left", left)
 	})
+}
+
+func TestAShareExtendsTheFenceKeyWheneverItsLeaseCouldOutlastIt(t *testing.T) {
+	for name, prolong := range map[string]func(w *world, username string, guard *Guard){
+		"extension": func(w *world, _ string, guard *Guard) { w.ok(guard.Extend(w.Context(), 2*time.Hour)) },
+		"renewal":   func(*world, string, *Guard) { time.Sleep(time.Hour / 3) },
+		"renewal after a failure": func(w *world, username string, guard *Guard) {
+			w.ok(w.admin.Do(w.Context(), "acl", "setuser", username, "resetkeys").Err())
+			time.Sleep(time.Hour / 3)
+			w.check(hasFailedRenewal(guard), "no renewal has failed")
+			w.ok(w.admin.Do(w.Context(), "acl", "setuser", username, "allkeys").Err())
+			time.Sleep(time.Second)
+			w.check(!hasFailedRenewal(guard), "the renewals still fail")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onOneServer(t, func(w *world) {
+				w.useVirtualServerClock()
+				login := w.account("~* &* +@all")
+				guard := w.hold(w.userWith(login, Options{}).Lock(w.key, Options{TTL: time.Hour}).Reader())
+				w.ok(w.admin.PExpire(w.Context(), wire.FenceKey(w.key), time.Minute).Err())
+
+				prolong(w, login.Username, guard)
+
+				w.ok(guard.Err())
+				ofFence := w.admin.PTTL(w.Context(), wire.FenceKey(w.key)).Val()
+				ofLock := w.admin.PTTL(w.Context(), w.key).Val()
+				w.check(ofFence > ofLock+wire.FenceRetention/2, "the fence key has %v left, and the lock %v", ofFence, ofLock)
+			})
+		})
+	}
 }

@@ -26,7 +26,7 @@ func BatchKindOf(request Request) (kind BatchKind, canBatch bool) {
 		kind.otherLibraries = r.OtherLibraries
 		return kind, !r.IsShare && r.WaiterInfo.Ticket == "" && r.WaiterInfo.Backdate == 0 && r.WaiterInfo.Suspect == ""
 	case Renew:
-		return BatchKind{script: r.Script(), ttl: r.TTL, withFence: r.WithFence || r.IsShare}, true
+		return BatchKind{script: r.Script(), ttl: r.TTL, withFence: r.WithFence}, true
 	case Release:
 		kind = BatchKind{script: ReleaseBatchScript, entryEnd: strings.TrimPrefix(r.Entry, r.Token)}
 		kind.otherLibraries = r.OtherLibraries
@@ -105,7 +105,8 @@ func (b Batch) encodeRenewals() Call {
 
 // encodeRenewalsOfShares names a lock once for all its shares that follow each other.
 func (b Batch) encodeRenewalsOfShares() Call {
-	ttl, retention := millis(b.kind().ttl), millis(FenceRetention)
+	kind := b.kind()
+	ttl, retention := millis(kind.ttl), wordIf(kind.withFence, millis(FenceRetention))
 	keys := make([]string, 0, 4*len(b))
 	args := make([]string, 0, 4*len(b))
 	for len(b) > 0 {

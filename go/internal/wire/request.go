@@ -85,7 +85,7 @@ type Renew struct {
 	Keys
 	Token string
 	TTL   time.Duration
-	// WithFence also extends the fence key. The renewal of a share always does.
+	// WithFence also extends the fence key.
 	WithFence bool
 }
 
