@@ -204,7 +204,9 @@ func closeWhenDropped(client weak.Pointer[Client], closed context.Context, links
 		}
 		known = suspended
 		for _, guard := range c.unreleased() {
-			guard.onTimer()
+			if guard.tick() {
+				c.tasks.Start(guard.renew)
+			}
 		}
 	}
 }

@@ -319,7 +319,15 @@ func (g *Guard) checkClock() error {
 	if g.loss != nil {
 		return g.loss
 	}
-	switch time := clock.Now(); {
+	return g.checkClockAt(clock.Now())
+}
+
+// checkClockAt is checkClock for a caller that has just read the clock under g.mu.
+func (g *Guard) checkClockAt(time clock.Instant) error {
+	if g.loss != nil {
+		return g.loss
+	}
+	switch {
 	case time >= g.holdEnd && g.holdEnd <= g.trustedUntil:
 		g.lose(fmt.Errorf("it was held for its MaxHold of %v; raise that, if the work needs longer", g.maxHold))
 	case time >= g.trustedUntil && g.lock.options.ManualRenewal:

@@ -84,6 +84,30 @@ func TestALeaseOutlastsAShortOutage(t *testing.T) {
 	})
 }
 
+func TestAfterASuspendNoRenewalWaitsForAnother(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		u := w.user()
+		var guards []*Guard
+		for _, name := range []string{":a", ":b", ":c"} {
+			guards = append(guards, w.hold(u.Lock(w.key+name, Options{TTL: time.Hour})))
+		}
+		// The start of the watch would also notice the suspend, so let that pass.
+		time.Sleep(2 * watchAfter)
+		u.set(each(wire.RenewScript, silence))
+
+		w.suspended.Add(int64(time.Hour / 2))
+		time.Sleep(suspendCheck + suspendCheck/2)
+
+		for _, guard := range guards {
+			guard.mu.Lock()
+			isRenewing := guard.isRenewing
+			guard.mu.Unlock()
+			w.check(isRenewing, "the renewal of %s has not begun", guard.lock.key)
+		}
+		u.set(nil)
+	})
+}
+
 func TestASuspendedMachineLosesItsLease(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		u := w.user()

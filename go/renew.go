@@ -10,29 +10,49 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-// onTimer ends a lease that has expired, or starts a renewal that is due. The timer keeps running during the renewal,
+// onTimer ends a lease that has expired, or makes a renewal that is due. The timer keeps running during the renewal,
 // since that request may hang.
 func (g *Guard) onTimer() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if clock.Now() >= g.watchAt {
-		g.watchPrimary(g.release.requested)
+	tasks := g.lock.client.tasks
+	// Each call of a timer has its own goroutine, so the renewal needs no second one.
+	if g.tick() && tasks.Enter() {
+		defer tasks.Leave()
+		g.renew()
 	}
-	g.renewIfDue()
 }
 
-// renewIfDue is onTimer without the start of the watch. The caller holds g.mu.
-func (g *Guard) renewIfDue() {
-	if g.checkClock() != nil {
-		return
+// tick begins the watch if that is due, and then does what [Guard.advance] does.
+func (g *Guard) tick() (mustRenew bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	now := clock.Now()
+	if now >= g.watchAt {
+		g.watchPrimary(g.release.requested)
 	}
-	if clock.Now() >= g.renewAt || g.isInDoubt && !g.isRenewing {
+	return g.advance(now)
+}
+
+// renewIfDue ends a lease that has expired, or starts a renewal that is due in the background. The caller holds g.mu.
+func (g *Guard) renewIfDue() {
+	if g.advance(clock.Now()) {
+		g.lock.client.tasks.Start(g.renew)
+	}
+}
+
+// advance ends a lease that has expired, or else sets its timer. It reports whether a renewal is due, which the caller
+// must then make. The caller holds g.mu, and passes the time, since each reading of the clock is a system call.
+func (g *Guard) advance(now clock.Instant) (mustRenew bool) {
+	if g.checkClockAt(now) != nil {
+		return false
+	}
+	mustRenew = now >= g.renewAt || g.isInDoubt && !g.isRenewing
+	if mustRenew {
 		g.renewAt = never
 		g.isRenewing = true
 		g.isInDoubt = false
-		g.lock.client.tasks.Start(g.renew)
 	}
-	g.setTimer()
+	g.setTimer(now)
+	return mustRenew
 }
 
 func (g *Guard) nextEvent() clock.Instant {
@@ -41,9 +61,9 @@ func (g *Guard) nextEvent() clock.Instant {
 
 // setTimer sets the timer to the next renewal, the watch or the end of the lease, whichever is first. The caller holds
 // g.mu.
-func (g *Guard) setTimer() {
+func (g *Guard) setTimer(now clock.Instant) {
 	if g.loss == nil {
-		g.timer.Reset(clock.Until(g.nextEvent()))
+		g.timer.Reset(time.Duration(g.nextEvent() - now))
 	}
 }
 
@@ -128,10 +148,10 @@ func (g *Guard) extendConfirmed(ctx context.Context, ttl time.Duration) error {
 func (g *Guard) raiseTTL(ctx context.Context, ttl time.Duration, withFence bool) error {
 	g.mu.Lock()
 	g.longestTTL = max(g.longestTTL, ttl)
-	g.lastRequest = clock.Now()
+	sent := clock.Now()
+	g.lastRequest = sent
 	g.unsettledRenewals++
 	g.mu.Unlock()
-	sent := clock.Now()
 	request := wire.Renew{Keys: g.lock.keys(), Token: g.release.token, TTL: ttl, WithFence: withFence}
 	result, err := g.release.session.Do(ctx, request, transport.RequestLimit(g.lock.options.TTL))
 	if !result.WasResent && transport.OutcomeOf(err) != transport.Unknown {
@@ -148,13 +168,14 @@ func (g *Guard) raiseTTL(ctx context.Context, ttl time.Duration, withFence bool)
 func (g *Guard) applyRenewal(result transport.Result, sent clock.Instant, ttl time.Duration) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	now := clock.Now()
 	// If the lease has ended meanwhile, ignore the answer: a lost lease stays lost.
-	if g.checkClock() != nil {
+	if g.checkClockAt(now) != nil {
 		return nil
 	}
 	switch result.Kind {
 	case wire.Renewed:
-		g.lastRequest = clock.Now()
+		g.lastRequest = now
 		g.trustedUntil = max(g.trustedUntil, sent.Add(clock.Trusted(ttl)))
 	case wire.Gone, wire.Held, wire.WrongType:
 		g.lose(lossOf(result.Answer))

@@ -134,7 +134,7 @@ func (b Batch) HasRoomFor(request Request) bool {
 	}
 	key, ofLock := request.Key(), 0
 	for _, member := range b {
-		if member.Key() == key {
+		if member.(Renew).Lock == key {
 			ofLock++
 		}
 	}
