@@ -225,20 +225,31 @@ func (g *Guard) endWork(ctx context.Context) error {
 // releaseOnce begins the release unless an earlier call has, and returns the result of its first request.
 func (g *Guard) releaseOnce(ctx context.Context) (isFirst bool, _ error) {
 	g.noteCutOff(ctx)
+	if await := g.startRelease(); await != nil {
+		return true, await()
+	}
+	<-g.released
+	return false, g.result
+}
+
+// startRelease begins the release, and returns a function that waits for the result of its first request. The caller
+// must call that once. startRelease returns nil if an earlier call has begun the release.
+func (g *Guard) startRelease() (await func() error) {
 	answered, loss, isFirst := g.end(errReleased)
 	if !isFirst {
-		<-g.released
-		return false, g.result
+		return nil
 	}
-	g.result = loss
-	if loss == nil {
-		g.result = <-answered
-	} else if g.isInterrupted {
-		// Close may have returned already, and the process may exit as soon as this call does.
-		<-answered
+	return func() error {
+		g.result = loss
+		if loss == nil {
+			g.result = <-answered
+		} else if g.isInterrupted {
+			// Close may have returned already, and the process may exit as soon as this call does.
+			<-answered
+		}
+		close(g.released)
+		return g.result
 	}
-	close(g.released)
-	return true, g.result
 }
 
 // awaitRepeatedRelease waits for a release whose first request has failed, and which the client repeats.

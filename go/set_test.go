@@ -234,6 +234,37 @@ func TestTheLargestSetIsReleasedByClose(t *testing.T) {
 	})
 }
 
+func TestASetThatIsReleasedWithItsOwnContextReportsNoTimeout(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		keys := w.setKeys(2)
+		rival := w.hold(w.user().Lock(keys[1], Options{TTL: ttl}))
+		u := w.user()
+		result := w.waitForSet(w.deadline(ttl), u.LockAll(keys, Options{TTL: ttl}))
+		time.Sleep(ttl / 4)
+		w.ok(rival.Release(w.Context()))
+		guard, err := result()
+		w.ok(err)
+
+		w.ok(guard.Release(guard.Context()))
+
+		w.check(u.reports() == 0, "%d releases have reported a timeout", u.reports())
+		w.areHeld(keys, "--")
+	})
+}
+
+func TestASetReleasesItsOtherKeysAfterOneWasReleasedAlone(t *testing.T) {
+	everywhere(t, func(w *world) {
+		keys := w.setKeys(3)
+		guard := w.holdSet(w.user().LockAll(keys, Options{TTL: ttl}))
+		w.ok(guard.Guard(keys[1]).Release(w.Context()))
+
+		w.ok(guard.Release(w.Context()))
+
+		w.areHeld(keys, "---")
+		w.ok(guard.Guard(keys[2]).Release(w.Context()))
+	})
+}
+
 func TestBadSetsAreRefusedWithNothingSent(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		u := w.user()
