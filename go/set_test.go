@@ -3,6 +3,7 @@ package tenure
 import (
 	"context"
 	"fmt"
+	"runtime"
 	"slices"
 	"testing"
 	"time"
@@ -262,6 +263,22 @@ func TestASetReleasesItsOtherKeysAfterOneWasReleasedAlone(t *testing.T) {
 
 		w.areHeld(keys, "---")
 		w.ok(guard.Guard(keys[2]).Release(w.Context()))
+	})
+}
+
+func TestTheKeysThatASetTriesAtOnceShareAScript(t *testing.T) {
+	// With more threads, the size of a batch depends on their timing.
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	onOneServer(t, func(w *world) {
+		const rounds = 50
+		u := w.user()
+		set := u.LockAll(w.setKeys(15), Options{TTL: ttl})
+		for range rounds {
+			w.ok(w.holdSet(set).Release(w.Context()))
+		}
+		// A round has steps of 1, 8 and 6 keys. Go's scheduler now and then splits one, to be fair to the sender.
+		attempts := u.count(wire.AcquireScript) + u.count(wire.AcquireBatchScript)
+		w.check(attempts <= 4*rounds, "%d scripts have acquired the set %d times", attempts, rounds)
 	})
 }
 

@@ -29,6 +29,9 @@ type Acquire struct {
 	// ExpectsNoGrant says that the attempt will probably find the lock held. The server never sees this field. With
 	// replicas, it lets the client omit WAIT, and resend the attempt with WAIT only if it is granted.
 	ExpectsNoGrant bool
+	// IsOneOfMany says that other goroutines are about to make attempts, which could share a script with this one. The
+	// server never sees this field either.
+	IsOneOfMany bool
 }
 
 // WaiterInfo is what a waiter tells the script about itself. It is empty for a single attempt.
