@@ -271,7 +271,7 @@ impl Inspect {
 
     /// An inspection that lists as many waiters and shares as an [`Inspection`](crate::Inspection) may have.
     #[must_use]
-    pub const fn with_waiters(key: LockKey, allow_stale: bool) -> Self {
+    pub const fn with_entries(key: LockKey, allow_stale: bool) -> Self {
         Self { key, allow_stale, max_listed: crate::Inspection::MAX_WAITERS }
     }
 }

@@ -260,7 +260,7 @@ mod tests {
                 timeouts: None,
             },
             Op::ForceRelease(ForceRelease { key: key(), token: token(), policy, any: true }),
-            Op::Inspect(Inspect::with_waiters(key(), true)),
+            Op::Inspect(Inspect::with_entries(key(), true)),
             Op::ReadRecord(ReadRecord { key: key(), name: name() }),
             Op::WriteRecord(WriteRecord {
                 key: key(),

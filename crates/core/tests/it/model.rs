@@ -321,7 +321,7 @@ impl Model {
                 seen.push(key);
             }
             if let Some(table) = &mut self.table {
-                let inspect = Op::Inspect(Inspect::with_waiters(lock.clone(), false));
+                let inspect = Op::Inspect(Inspect::with_entries(lock.clone(), false));
                 let nobody = |_: &Channel| false;
                 assert_eq!(table.apply(at, &nobody, &inspect), row.apply(at, &nobody, &inspect));
             }

@@ -35,7 +35,7 @@ impl Lock {
     /// # }).unwrap();
     /// ```
     pub async fn inspect(&self) -> Result<Inspection, InspectError> {
-        self.read_state(|key| ops::Inspect::with_waiters(key, false)).await
+        self.read_state(|key| ops::Inspect::with_entries(key, false)).await
     }
 
     /// Like [`Lock::inspect`], but also reads at a replica, or as a user without write permission.
@@ -53,7 +53,7 @@ impl Lock {
     ///
     /// Cancel safe: it changes nothing.
     pub async fn inspect_stale(&self) -> Result<Inspection, InspectError> {
-        self.read_state(|key| ops::Inspect::with_waiters(key, true)).await
+        self.read_state(|key| ops::Inspect::with_entries(key, true)).await
     }
 
     /// As [`Lock::inspect`], for callers that interpret the state: other data at the key is an

@@ -92,7 +92,7 @@ impl Semaphore {
     #[doc(alias("availablePermits", "available_permits"))]
     pub async fn available(&self) -> Result<u32, InspectError> {
         // Only the listed holders show a lower limit.
-        let with_holders = |key| Inspect::with_waiters(key, false);
+        let with_holders = |key| Inspect::with_entries(key, false);
         let inspection = self.permit().inspect_lock(with_holders).await?;
         let Some(shares) = inspection.shares else {
             return Ok(if inspection.held.is_some() { 0 } else { self.limit });

@@ -95,7 +95,7 @@ pub(super) fn force_release() -> Op {
 }
 
 pub(super) fn inspect() -> Op {
-    Op::Inspect(Inspect::with_waiters(key(), false))
+    Op::Inspect(Inspect::with_entries(key(), false))
 }
 
 /// Half a tick shorter, so that nothing ends at the very time of an op.

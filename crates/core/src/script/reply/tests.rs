@@ -112,7 +112,7 @@ fn ops() -> Vec<Op> {
         confirm,
         release(),
         force,
-        Op::Inspect(Inspect::with_waiters(key(), false)),
+        Op::Inspect(Inspect::with_entries(key(), false)),
         renew,
         poll,
         Op::Clock,
@@ -298,13 +298,13 @@ fn a_reply_that_contradicts_its_request_is_rejected() {
     ] {
         assert!(read(&op, 7, answer(reply)).is_err(), "{reply}");
     }
-    let allow_stale = Op::Inspect(Inspect::with_waiters(key(), true));
+    let allow_stale = Op::Inspect(Inspect::with_entries(key(), true));
     for source in ["primary", "replica", "unverified"] {
         assert!(read(&allow_stale, 7, answer(&format!("9 {source} 5 '' :0 [ ] free"))).is_ok());
     }
     assert!(read(&allow_stale, 7, answer("9 master 5 '' :0 [ ] free")).is_err());
     // More listed than there are; an entry without a ticket.
-    let inspect = Op::Inspect(Inspect::with_waiters(key(), false));
+    let inspect = Op::Inspect(Inspect::with_entries(key(), false));
     assert!(read(&inspect, 7, answer("9 primary 5 '' :0 [ x 9 ] free")).is_err());
     assert!(read(&inspect, 7, answer("9 primary 5 '' :2 [ x ] free")).is_err());
     assert!(read(&inspect, 7, answer("9 primary 5 '' :1 [ x 9 ] free")).is_ok());

@@ -156,7 +156,7 @@ fn force_release() -> Op {
 }
 
 fn inspect() -> Op {
-    Op::Inspect(Inspect::with_waiters(lock(), false))
+    Op::Inspect(Inspect::with_entries(lock(), false))
 }
 
 fn fencing_token(fencing_token: u64) -> FencingToken {

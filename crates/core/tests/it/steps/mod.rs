@@ -210,7 +210,7 @@ fn op() -> impl Strategy<Value = Op> {
         1 => (lock(), token(), ttl(), any::<bool>())
             .prop_map(|(key, token, ttl, any)| Op::Steal { key, token, policy: Policy::default(), ttl, any }),
         1 => queue::force_release(lock()),
-        1 => lock().prop_map(|key| Op::Inspect(Inspect::with_waiters(key, false))),
+        1 => lock().prop_map(|key| Op::Inspect(Inspect::with_entries(key, false))),
         1 => queue::poll(),
     ]
 }

@@ -19,7 +19,7 @@ use crate::listeners::connections;
 use crate::node::START_US;
 
 pub(crate) fn sequences() -> impl Strategy<Value = Vec<Step>> {
-    let inspect = Op::Inspect(Inspect::with_waiters(locks().remove(0), false));
+    let inspect = Op::Inspect(Inspect::with_entries(locks().remove(0), false));
     let step = prop_oneof![
         16 => acquire().prop_map(Step::Ask).boxed(),
         3 => acquire().prop_map(Step::Again).boxed(),

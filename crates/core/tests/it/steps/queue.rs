@@ -53,7 +53,7 @@ pub(super) fn op() -> impl Strategy<Value = Step> {
             waiter_info: None,
         }),
         1 => force_release(lock()).boxed(),
-        1 => lock().prop_map(|key| Op::Inspect(Inspect::with_waiters(key, false))),
+        1 => lock().prop_map(|key| Op::Inspect(Inspect::with_entries(key, false))),
         1 => lock().prop_map(|key| Op::Inspect(Inspect::of_holder(key))),
         1 => poll().boxed(),
     ];

@@ -61,7 +61,7 @@ impl Inspecting for PrimaryProtocol {
         let ttl = self.trial_ttl(key.as_ref());
         let probe = trial.as_ref().map_or(ops::Probe::CLOCK, |it| ops::Probe::trial(it, ttl, None));
         let answer = self.node.ask(probe, MAX_LIMIT);
-        let inspect = key.clone().map(|key| ops::Inspect::with_waiters(key, false));
+        let inspect = key.clone().map(|key| ops::Inspect::with_entries(key, false));
         let inspection = inspect.map(|inspect| self.node.ask(inspect, MAX_LIMIT));
         let primary = Rc::clone(self);
         Box::pin(async move {

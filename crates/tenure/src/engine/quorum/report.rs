@@ -56,7 +56,7 @@ pub(super) fn examine(
             None => (ops::Probe::CLOCK, MarkerMode::Peek),
         };
         let marker = voters.ask_with_marker(id, probe, max_ttl, mode.into(), MAX_LIMIT);
-        let inspect = key.clone().map(|key| ops::Inspect::with_waiters(key, false));
+        let inspect = key.clone().map(|key| ops::Inspect::with_entries(key, false));
         let inspection = inspect.map(|inspect| voters.ask(id, inspect, MAX_LIMIT));
         let protocol = Rc::clone(protocol);
         let key = key.clone();

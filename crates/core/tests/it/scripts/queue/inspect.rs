@@ -71,7 +71,7 @@ fn inspect_reports_what_prevents_a_grant() {
 /// answer only on request.
 #[test]
 fn an_inspection_says_whether_it_is_verified() {
-    let stale = Op::Inspect(Inspect::with_waiters(lock(), true));
+    let stale = Op::Inspect(Inspect::with_entries(lock(), true));
     for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         for before in [token(&theirs(), 500), nothing()] {
