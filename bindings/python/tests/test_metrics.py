@@ -134,7 +134,7 @@ def test_a_blocked_hook_stops_no_renewal_and_misses_no_count(programs):
     assert programs.run(program) == ["5 {2501}"]
 
 
-def test_a_failing_hook_is_logged_and_gets_the_other_values(blocking, key, caplog):
+def assert_that_a_failing_hook_gets_all_values(lock):
     names = []
 
     def hook(name, value, labels):
@@ -143,27 +143,20 @@ def test_a_failing_hook_is_logged_and_gets_the_other_values(blocking, key, caplo
 
     tenure.report_metrics(hook)
     try:
-        blocking.lock(key).acquire().release()
+        lock.acquire().release()
     finally:
         tenure.report_metrics(None)
     assert {"tenure_acquired_total", "tenure_hold_seconds", "tenure_released_total"} < set(names)
+
+
+def test_a_failing_hook_is_logged_and_gets_the_other_values(blocking, key, caplog):
+    assert_that_a_failing_hook_gets_all_values(blocking.lock(key))
     assert "the metrics hook failed" in caplog.text
     assert "the collector is down" in caplog.text
 
 
 def test_a_faulty_log_filter_does_not_end_the_report(blocking, key, faulty_filter):
-    names = []
-
-    def hook(name, value, labels):
-        names.append(name)
-        raise OSError("the collector is down")
-
-    tenure.report_metrics(hook)
-    try:
-        blocking.lock(key).acquire().release()
-    finally:
-        tenure.report_metrics(None)
-    assert {"tenure_acquired_total", "tenure_hold_seconds", "tenure_released_total"} < set(names)
+    assert_that_a_failing_hook_gets_all_values(blocking.lock(key))
     assert any("the metrics hook failed" in message for message in faulty_filter)
 
 

@@ -103,7 +103,7 @@ impl Judge<'_> {
         }
         let has_retry_left = run.attempt <= self.plan.retries;
         let outage = self.server_faults().find(|(span, _)| span.contains(&succeeded));
-        if let Some((span, kind)) = outage.filter(|_| has_retry_left) {
+        if has_retry_left && let Some((span, kind)) = outage {
             let is_long = span.end - succeeded > LONG_OUTAGE;
             let was_blocked = self.blocked_until(run, succeeded).is_some();
             self.note(Situation::ResultInOutage, true);
