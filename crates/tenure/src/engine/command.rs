@@ -177,6 +177,8 @@ pub(crate) struct RecordRead {
     pub(crate) record: Option<JobRecord>,
     /// The time by the nodes' clocks.
     pub(crate) wall_us: u64,
+    /// When the engine had the answer. A blocked caller sees it only later.
+    pub(crate) answered: Timestamp,
     /// Whether a node that answered has an older record, or none.
     pub(crate) is_missing_somewhere: bool,
     /// The errors of the nodes that failed, if they may be the only ones with a newer record.

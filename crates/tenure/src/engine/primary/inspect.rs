@@ -40,7 +40,14 @@ impl Inspecting for PrimaryProtocol {
             let evicted =
                 if record.is_none() { node.link(Some(&key)).evicted_record() } else { None };
             let evicted = NodeErrors::of(evicted);
-            Ok(RecordRead { record, wall_us, is_missing_somewhere: false, doubt: None, evicted })
+            Ok(RecordRead {
+                record,
+                wall_us,
+                answered: clock::now(),
+                is_missing_somewhere: false,
+                doubt: None,
+                evicted,
+            })
         })
     }
 

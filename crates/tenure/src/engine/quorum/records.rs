@@ -9,6 +9,7 @@ use super::{
     voters::{Answers, Voters, each_until},
 };
 use crate::{
+    clock,
     engine::{
         command::RecordRead,
         lease::{KeyState, Verdict},
@@ -118,6 +119,7 @@ fn newest(quorum: Quorum, answers: &[NodeAnswer]) -> Option<RecordRead> {
     Some(RecordRead {
         record: record.cloned(),
         wall_us: *clocks.get((clocks.len() - 1) / 2)?,
+        answered: clock::now(),
         is_missing_somewhere: answered().any(|answer| answer.record.as_ref() != record),
         doubt: if has_read_enough(quorum, answers) { None } else { failures(answers) },
         evicted: evicted(quorum, answers),

@@ -1,10 +1,7 @@
 //! The steps that lead to the start of a job: read its record, take its lock, and decide under the
 //! lock.
 
-use std::{
-    mem,
-    ops::ControlFlow::{self, Break, Continue},
-};
+use std::ops::ControlFlow::{self, Break, Continue};
 
 use tenure_core::{Holder, HolderLabel, JobState, RecordName, Recorded, eviction, wire};
 
@@ -17,11 +14,20 @@ use super::{
 };
 use crate::{
     clock,
-    engine::{ONE_ATTEMPT, RecordRead},
+    engine::RecordRead,
     error::{AcquireError, FailedStep},
     guard::LockGuard,
     lock::{Lock, period::micros, wait_budget::WaitBudget},
 };
+
+/// A run that is due, as decided under the job's lock. Its start is not recorded yet.
+#[derive(Debug)]
+pub(super) struct Claim {
+    pub(super) guard: LockGuard,
+    due: Due,
+    /// The read that has shown the run to be due.
+    read: RecordRead,
+}
 
 impl Lock {
     /// Makes attempts until the job is due here, its period already has a result, or the wait is
@@ -38,15 +44,14 @@ impl Lock {
             // reads the record again: the job may have ended although the lock is still held, as
             // during a minimum hold.
             let is_last = budget.is_over();
-            // After a forfeited grant, the others have had their turn. So try once without a wait,
-            // and keep that grant, or a lone caller that is blocked at every step would never run.
-            let keeps_grant = mem::take(&mut call.has_forfeited) || is_last;
             let terms = GrantTerms {
-                wait: if keeps_grant { ONE_ATTEMPT } else { budget.left() },
-                must_be_collected: !keeps_grant,
+                wait: budget.left(),
+                must_be_collected: !is_last,
                 max_outage: call.max_outage,
             };
             match self.attempt(call, &read, terms).await {
+                // The next attempt reads the record by itself.
+                Ok(Once::Running(_)) if call.has_forfeited => continue,
                 Ok(Once::Running(_)) if !is_last => {}
                 Err(error) if call.max_outage.is_none() && budget.outlasts(&error) => {}
                 Ok(found) => {
@@ -90,6 +95,31 @@ impl Lock {
         first: &RecordRead,
         terms: GrantTerms,
     ) -> Result<Once, AcquireError> {
+        let claimed = if self.was_blocked(call, first) {
+            Box::pin(self.claim_on_engine(call)).await?
+        } else {
+            self.claim(call, first, terms).await?
+        };
+        let Claim { guard, due, read } = match claimed {
+            Continue(claim) => claim,
+            Break(not_due) => return Ok(not_due),
+        };
+        match self.begin(&guard, call, due, &read).await? {
+            Continue(start) => {
+                self.begin_min_hold(&guard);
+                Ok(Once::Due(PeriodRun::new(self, guard, call, start)))
+            }
+            Break(not_begun) => Ok(not_begun),
+        }
+    }
+
+    /// Takes the lock unless `first` settles the call, and decides under it whether the job is due.
+    pub(super) async fn claim(
+        &self,
+        call: &mut Call<'_>,
+        first: &RecordRead,
+        terms: GrantTerms,
+    ) -> Result<ControlFlow<Once, Claim>, AcquireError> {
         let time = ServerTime::of(first);
         let settled = match self.decide(call, first).await? {
             // A run that started but has no result may be dead or still running. Only the lock
@@ -107,23 +137,17 @@ impl Lock {
                 // the record again.
                 _ = Box::pin(self.restore_record(call, time)).await;
             }
-            return Ok(settled);
+            return Ok(Break(settled));
         }
         let acquired = self.acquire_for_job(terms).await?;
         call.answered = clock::now();
         let guard = match acquired {
             Ok(guard) => guard,
-            Err(holder) => return Ok(Once::Running(holder)),
+            Err(holder) => return Ok(Break(Once::Running(holder))),
         };
-        let begun = self.begin(&guard, call, time).await?;
+        let decision = self.decide_under_lock(&guard, call, time).await?;
         call.has_forfeited = guard.cell().collection().is_forfeited();
-        match begun {
-            Continue(start) => {
-                self.begin_min_hold(&guard);
-                Ok(Once::Due(PeriodRun::new(self, guard, call, start)))
-            }
-            Break(not_due) => Ok(not_due),
-        }
+        Ok(decision.map_continue(|(due, read)| Claim { guard, due, read }))
     }
 
     /// Fails if the job may look due only because the servers have evicted its record.
@@ -166,17 +190,21 @@ impl Lock {
         Err(AcquireError::OtherInterval { key: call.key.clone(), holder: last.holder })
     }
 
-    /// Decides under the lock whether the job is due, and records its start.
-    async fn begin(
+    /// Decides under the lock whether the job is due, and collects the grant if so.
+    async fn decide_under_lock(
         &self,
         guard: &LockGuard,
         call: &mut Call<'_>,
         earlier: ServerTime,
-    ) -> Result<ControlFlow<Once, Start>, AcquireError> {
-        keep_grant(guard);
+    ) -> Result<ControlFlow<Once, (Due, RecordRead)>, AcquireError> {
+        if !keep_grant(guard) {
+            return Ok(Break(Once::Running(None)));
+        }
         // Another client may have run the job since the first read.
         let read = self.read_for_run(call.name, Some(call.open_for(earlier))).await?;
-        keep_grant(guard);
+        if !keep_grant(guard) {
+            return Ok(Break(Once::Running(None)));
+        }
         let due = match self.decide(call, &read).await? {
             Continue(due) => due,
             // Without the lock, a run that has no result may be alive.
@@ -197,6 +225,17 @@ impl Lock {
         if !self.collect(guard) {
             return Ok(Break(Once::Running(None)));
         }
+        Ok(Continue((due, read)))
+    }
+
+    /// Records the start of a run that `read` has shown to be due.
+    async fn begin(
+        &self,
+        guard: &LockGuard,
+        call: &mut Call<'_>,
+        due: Due,
+        read: &RecordRead,
+    ) -> Result<ControlFlow<Once, Start>, AcquireError> {
         let holder = match wire::holder(guard.token().as_bytes()) {
             Holder::Tenure(label) => label,
             _ => HolderLabel::default(),
@@ -213,7 +252,7 @@ impl Lock {
         on_cancel.disarm();
         let not_begun = match recorded {
             Ok(Recorded::Written) if !has_ended(guard) => {
-                return Ok(Continue(Start { due, record, time: ServerTime::of(&read) }));
+                return Ok(Continue(Start { due, record, time: ServerTime::of(read) }));
             }
             Ok(Recorded::Written | Recorded::Gone) => Ok(Break(Once::Running(None))),
             Ok(Recorded::Other(holder)) => Ok(Break(Once::Running(Some(holder)))),

@@ -10,7 +10,7 @@ use std::{
 };
 
 use proptest::{prelude::*, sample::select, test_runner::RngSeed};
-use tenure_core::{FencingToken, HolderLabel, JobRecord, JobState, LockKey, RecordName};
+use tenure_core::{FencingToken, HolderLabel, JobRecord, JobState, LockKey, RecordName, Timestamp};
 use tenure_testkit::{scale, soak_seed};
 
 use super::{Schedule, call::Call};
@@ -52,8 +52,14 @@ impl Job {
         let name = RecordName::cron();
         let wall_us = unix_us(at);
         let record = self.stored.as_deref().map(|bytes| JobRecord::read(bytes).unwrap());
-        let read =
-            RecordRead { record, wall_us, is_missing_somewhere: false, doubt: None, evicted: None };
+        let read = RecordRead {
+            record,
+            wall_us,
+            answered: Timestamp::default(),
+            is_missing_somewhere: false,
+            doubt: None,
+            evicted: None,
+        };
         let call = Call::new(&key, period, &name, wall_us);
         let Ok(Continue(due)) = call.decide(&read) else { return };
         let token = FencingToken::new(wall_us).unwrap();

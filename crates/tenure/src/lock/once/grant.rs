@@ -51,8 +51,11 @@ impl Lock {
 }
 
 /// Shows the engine that the call is being polled, so that slow requests do not forfeit its grant.
-pub(super) fn keep_grant(guard: &LockGuard) {
-    guard.cell().collection().postpone(clock::now() + guard.cell().ttl().get());
+/// Returns false if it is forfeited already.
+pub(super) fn keep_grant(guard: &LockGuard) -> bool {
+    let collection = guard.cell().collection();
+    collection.postpone(clock::now() + guard.cell().ttl().get());
+    !collection.is_forfeited()
 }
 
 /// Whether the lease has ended, although its key may still be there.

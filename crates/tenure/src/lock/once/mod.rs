@@ -1,6 +1,7 @@
 //! Jobs that run once per period, on one of many hosts.
 
 mod attempt;
+mod blocked;
 mod call;
 #[cfg(test)]
 #[cfg(feature = "cron")]
@@ -134,7 +135,8 @@ impl Lock {
     ///
     /// If the call is granted the lock while its future is not polled, as on a blocked executor, the
     /// lock is released after a TTL. When the call is polled again, it takes the lock if the job
-    /// is still due and the lock is free. That grant is kept for it, as is one at the end of the wait.
+    /// is still due and the lock is free. So does a call that was not polled for a TTL after its read
+    /// of the job's record. That grant is kept for it, as is one at the end of the wait.
     ///
     /// # Errors
     ///

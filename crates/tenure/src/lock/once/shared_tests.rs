@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use tenure_core::{FencingToken, HolderLabel, JobRecord, LockKey, RecordedCalendar};
+use tenure_core::{FencingToken, HolderLabel, JobRecord, LockKey, RecordedCalendar, Timestamp};
 
 use super::{
     Once, PastRun,
@@ -149,8 +149,15 @@ fn changed_period(period: &Period, word: &str, text: &str) -> Period {
     }
 }
 
-const fn read_of(record: Option<JobRecord>, wall_us: u64) -> RecordRead {
-    RecordRead { record, wall_us, is_missing_somewhere: false, doubt: None, evicted: None }
+fn read_of(record: Option<JobRecord>, wall_us: u64) -> RecordRead {
+    RecordRead {
+        record,
+        wall_us,
+        answered: Timestamp::default(),
+        is_missing_somewhere: false,
+        doubt: None,
+        evicted: None,
+    }
 }
 
 /// What a call that holds the lock has decided.

@@ -218,3 +218,139 @@ fn a_lone_caller_that_is_blocked_at_every_step_runs_its_job() {
         assert_no_loss(world);
     });
 }
+
+/// Polls a call at once for its first `prompt` requests, and is then blocked for one and a half TTLs
+/// after each poll. Returns the call's result and the number of blocks.
+fn count_blocks<F: Future>(world: &World, prompt: usize, call: F) -> Option<(F::Output, usize)> {
+    let mut call = pin!(call);
+    if world.finish(drop_at(2 * prompt, &mut call)).is_some() {
+        return None;
+    }
+    let ended = (1..=30).find_map(|blocks| {
+        world.advance(TTL * 3 / 2);
+        Some((world.finish(drop_at(0, &mut call))?, blocks))
+    });
+    Some(ended.expect("the call ends"))
+}
+
+/// One block for each step that a start needs: a read, the lock, a read under it, and the record.
+const MAX_BLOCKS: usize = 4;
+
+#[test]
+fn a_lone_caller_starts_within_four_blocks() {
+    for setup in SETUPS {
+        for wait in [TTL, HOUR] {
+            let is_blocked_after = |prompt: &usize| {
+                let world = World::new();
+                world.note(&format!("** {setup:?}, a wait of {wait:?}, after {prompt} requests"));
+                let alice = world.client("alice", world.deploy(setup).url());
+                let lock = job(&alice);
+                let period = Period::every(HOUR);
+                let call = lock.once_within(&period, wait);
+
+                let Some((once, blocks)) = count_blocks(&world, *prompt, call) else {
+                    return false;
+                };
+
+                let Ok(Once::Due(run)) = once else { panic!("{once:?}") };
+                assert!(blocks <= MAX_BLOCKS, "{blocks} blocks");
+                assert_eq!((run.attempt(), run.ensure_held().is_ok()), (1, true));
+                assert_no_loss(&world);
+                true
+            };
+            assert!((0..).take_while(is_blocked_after).count() >= 4);
+        }
+    }
+}
+
+#[test]
+fn a_lone_loop_starts_within_four_blocks() {
+    in_each(SETUPS, |world, deployment| {
+        let alice = world.client("alice", deployment.url());
+        let mut runs = job(&alice).scheduled_runs(&Period::every(secs(30))).unwrap();
+        let first = world.finish(runs.next()).unwrap().unwrap();
+        let scheduled = first.scheduled().unwrap();
+        world.finish(first.succeed()).unwrap();
+        let mut next = pin!(runs.next());
+        assert!(world.finish(tenure_world::timeout(secs(20), &mut next)).is_none());
+        world.advance(secs(11));
+
+        let (run, blocks) = count_blocks(world, 0, next).unwrap();
+
+        assert!(blocks <= MAX_BLOCKS, "{blocks} blocks");
+        assert_eq!(run.unwrap().unwrap().scheduled(), Some(scheduled + secs(30)));
+    });
+}
+
+/// Her first read shows that the job is due, but he has run it by the time that she sees this.
+#[test]
+fn a_caller_that_is_blocked_again_takes_no_lock_for_a_finished_job() {
+    in_each(SETUPS, |world, deployment| {
+        let [alice, bob] = ["alice", "bob"].map(|name| world.client(name, deployment.url()));
+        let mut blocked = Box::pin(call(job(&alice), HOUR));
+        assert!(world.finish(drop_at(1, &mut blocked)).is_none());
+        world.finish(due(world, &job(&bob), &today()).succeed()).unwrap();
+        world.advance(2 * TTL);
+
+        assert!(world.finish(drop_at(0, &mut blocked)).is_none());
+
+        world.advance(ms(500));
+        let _next_run = due(world, &job(&bob), &Period::named("tomorrow"));
+        assert!(matches!(world.finish(blocked), Ok(Once::Done(_))));
+    });
+}
+
+#[test]
+fn a_caller_that_is_blocked_again_does_not_wait_for_a_grant_to_keep() {
+    in_each(SETUPS, |world, deployment| {
+        let [alice, bob] = ["alice", "bob"].map(|name| world.client(name, deployment.url()));
+        let holder = world.finish(job(&bob).acquire()).unwrap();
+        let mut blocked = Box::pin(call(job(&alice), HOUR));
+        assert!(world.finish(drop_at(1, &mut blocked)).is_none());
+        world.advance(2 * TTL);
+        assert!(world.finish(drop_at(0, &mut blocked)).is_none());
+        world.advance(TTL);
+
+        world.finish(holder.release()).unwrap();
+
+        world.advance(TTL + ms(500));
+        assert_eq!(due(world, &job(&bob), &today()).attempt(), 1);
+    });
+}
+
+#[test]
+fn a_call_that_is_dropped_after_a_block_frees_the_lock_and_uses_no_attempt() {
+    let is_dropped_at = |point: &usize| {
+        let world = World::new();
+        let server = world.server();
+        let [alice, bob] = ["alice", "bob"].map(|name| world.client(name, &server.url()));
+        let mut blocked = Box::pin(call(job(&alice), HOUR));
+        assert!(world.finish(drop_at(1, &mut blocked)).is_none());
+        world.advance(2 * TTL);
+        if world.finish(drop_at(*point, blocked)).is_some() {
+            return false;
+        }
+
+        world.advance(ms(500));
+
+        assert_eq!(due(&world, &job(&bob), &today()).attempt(), 1, "at point {point}");
+        true
+    };
+    assert!((0..).take_while(is_dropped_at).count() >= 4);
+}
+
+/// Her key outlasts the lease, so the server would accept the start.
+#[test]
+fn no_start_is_recorded_if_a_lease_ends_during_a_second_block() {
+    let world = World::new();
+    let server = world.server();
+    let alice = world.client("alice", &server.url());
+    let mut blocked = Box::pin(call(job(&alice).max_hold(secs(1)), Duration::ZERO));
+    assert!(world.finish(drop_at(1, &mut blocked)).is_none());
+    world.advance(2 * TTL);
+
+    let once = world.finish(blocked_for(secs(2), || server.exists("job"), blocked));
+
+    assert!(matches!(once, Ok(Once::Running(None))), "{once:?}");
+    assert!(!server.exists(RECORD));
+}
