@@ -97,11 +97,12 @@ func (l *jobLoop) awaitRun(ctx context.Context) (*startedRun, error) {
 			l.trouble = missedInPause
 		}
 		l.log.reportMissed(ctx, clock.Now())
-		if !l.ShouldTry(call.read, latest, call.called) {
-			l.sleep(ctx, call, latest, next)
+		scheduled, shouldTry := l.ShouldTry(call.read, latest, call.called)
+		if !shouldTry {
+			l.sleep(ctx, call, scheduled, next)
 			continue
 		}
-		err := l.try(ctx, call, latest, next)
+		err := l.try(ctx, call, scheduled, next)
 		l.log.reportMissed(ctx, clock.Now())
 		if call.started != nil || err != nil && !isOutage(err) {
 			return call.started, err
@@ -135,11 +136,11 @@ func (l *jobLoop) noteFailure(ctx context.Context, call *jobCall, err error) {
 }
 
 // sleep waits for the next scheduled time, or until the server's time must be read again.
-func (l *jobLoop) sleep(ctx context.Context, call *jobCall, latest, next time.Time) {
+func (l *jobLoop) sleep(ctx context.Context, call *jobCall, scheduled, next time.Time) {
 	end := clock.Now().Add(min(next.Sub(call.read.Now), maxJobSleep))
 	l.pass(call.read.Now)
 	l.log.endOutage()
-	if last := call.read.Record; l.IsLastAttempt(last, latest) && last.FencingToken != l.log.unfinished {
+	if last := call.read.Record; l.IsLastAttempt(last, scheduled) && last.FencingToken != l.log.unfinished {
 		// The check must not delay the next time.
 		checking, cancel := context.WithTimeout(ctx, clock.Until(end))
 		defer cancel()
@@ -150,11 +151,11 @@ func (l *jobLoop) sleep(ctx context.Context, call *jobCall, latest, next time.Ti
 	l.lock.client.pause(ctx, clock.Until(end))
 }
 
-// try makes the call for the latest scheduled time, which waits until the next one.
-func (l *jobLoop) try(ctx context.Context, call *jobCall, latest, next time.Time) error {
+// try makes the call for a scheduled time, which waits until next.
+func (l *jobLoop) try(ctx context.Context, call *jobCall, scheduled, next time.Time) error {
 	now := call.read.Now
 	call.began = clock.Now()
-	call.called = latest
+	call.called = scheduled
 	outcome, err := call.settle(ctx, next.Sub(now))
 	l.withdrawal = call.withdrawal
 	if errors.As(err, new(job.OtherSchedule)) || errors.Is(err, job.ErrOtherInterval) {
@@ -179,12 +180,12 @@ func (l *jobLoop) try(ctx context.Context, call *jobCall, latest, next time.Time
 	}
 	// If the call has lost the lock, or has found the run for a later time, nothing shows what became of its own time.
 	// That stays open, so that the next read reports it.
-	if outcome == JobRunning && call.holder == "" || l.IsOvertaken(call.read, latest, next) {
+	if outcome == JobRunning && call.holder == "" || l.IsOvertaken(call.read, scheduled, next) {
 		return nil
 	}
 	l.pass(now)
 	if outcome == JobRunning && call.due != nil && call.due.IsFirstAttempt() {
-		l.log.addMissed(missedAtHeldLock, latest, latest, call.holder)
+		l.log.addMissed(missedAtHeldLock, scheduled, scheduled, call.holder)
 	}
 	return nil
 }

@@ -243,6 +243,47 @@ func TestAJobThatADeployMovesRetriesTheRunThatTheDeployHasKilled(t *testing.T) {
 	}
 }
 
+// deployPastTheNewTime starts a loop at 04:30 whose job has moved from 04:00 to 04:20.
+func (w *jobWorld) deployPastTheNewTime(log *runLog, retries int) {
+	w.setClock("2024-05-10 04:30 +00")
+	log.start(Period{Cron: "20 4 * * *", Zone: "UTC", Retries: retries, Was: []string{"0 4 * * *"}}, succeeding)
+}
+
+func TestADeployPastTheNewTimeRetriesTheRunThatItHasKilled(t *testing.T) {
+	forJobs(t, func(w *jobWorld) {
+		log := w.at("2024-05-10 04:00 +00")
+		w.beginDoomedRun(Period{Cron: "0 4 * * *", Zone: "UTC", Retries: 1})()
+		w.deployPastTheNewTime(log, 1)
+		log.after(time.Minute, "10 04:00 #2")
+		w.hasRecorded("2 succeeded")
+		log.after(5 * time.Minute)
+		log.hasLogged(unfinished, 0)
+	})
+}
+
+func TestADeployPastTheNewTimeReportsAKilledRunThatHasNoRetry(t *testing.T) {
+	forJobs(t, func(w *jobWorld) {
+		log := w.at("2024-05-10 04:00 +00")
+		w.beginDoomedRun(Period{Cron: "0 4 * * *", Zone: "UTC"})()
+		w.deployPastTheNewTime(log, 0)
+		log.after(5 * time.Minute)
+		log.hasLogged(unfinished, 1)
+	})
+}
+
+func TestADeployPastTheNewTimeRepeatsNoRunThatFinishes(t *testing.T) {
+	forJobsOnOneServer(t, func(w *jobWorld) {
+		log := w.at("2024-05-10 03:59 +00")
+		old := log.start(Period{Cron: "0 4 * * *", Zone: "UTC", Retries: 1}, lasting(2*time.Minute, nil))
+		log.after(time.Minute+time.Second, "10 04:00")
+		old.stop()
+		w.deployPastTheNewTime(log, 1)
+		log.after(5 * time.Minute)
+		w.hasRecorded("1 succeeded")
+		log.hasLogged(unfinished, 0)
+	})
+}
+
 // withdrawStart lets a call be cancelled while its start is on its way.
 func (w *jobWorld) withdrawStart(u user, period Period) {
 	ctx, cancel := context.WithCancel(w.Context())

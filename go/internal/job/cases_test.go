@@ -159,8 +159,9 @@ func (b *bench) runLoopLine(line string) {
 		b.called = b.time(at)
 		b.loop.Rules = b.rules
 		latest, next := b.loop.Around(b.called)
-		verb, scheduled := "tries ", latest
-		if !b.loop.ShouldTry(wire.Reading{Record: b.record, Now: b.called}, latest, b.began) {
+		verb := "tries "
+		scheduled, shouldTry := b.loop.ShouldTry(wire.Reading{Record: b.record, Now: b.called}, latest, b.began)
+		if !shouldTry {
 			b.loop.Pass(b.called)
 			verb, scheduled = "waits for ", next
 		}

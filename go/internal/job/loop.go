@@ -28,18 +28,35 @@ func (l *Loop) Around(moment time.Time) (latest, next time.Time) {
 	return latest, latest.Add(l.Length)
 }
 
-// ShouldTry reports whether the loop should try to run the latest scheduled time. began is when the loop began.
+// ShouldTry returns the scheduled time that the loop's call is for, and whether to try to run it. That is the latest
+// one, unless the loop is done with it and the last run had a former schedule. began is when the loop began.
 //
 // Only the first read can lead to a catch-up. If a later one shows a missed time that the loop has passed, the server
 // has lost that run's record.
-func (l *Loop) ShouldTry(read wire.Reading, latest, began time.Time) bool {
+func (l *Loop) ShouldTry(read wire.Reading, latest, began time.Time) (scheduled time.Time, shouldTry bool) {
 	if l.passed.IsZero() {
 		l.passed = began
 		if read.Now.Sub(latest) < l.CatchUp && l.wasMissed(read.Record, latest) {
 			l.passed = latest.Add(-time.Microsecond)
 		}
 	}
-	return latest.After(l.passed) || l.hasRetryLeft(read.Record, latest)
+	if latest.After(l.passed) {
+		return latest, true
+	}
+	scheduled = l.timeForRetry(read, latest)
+	return scheduled, l.hasRetryLeft(read.Record, scheduled)
+}
+
+// timeForRetry returns the latest scheduled time up to that of the last run, if that run had a former schedule and its
+// period lasts, and otherwise latest. A call for that time can only retry the run, whereas one for a later time would
+// run the job even after a success.
+func (l *Loop) timeForRetry(read wire.Reading, latest time.Time) time.Time {
+	last := read.Record
+	if last == nil || !l.isFormer(last.Schedule) || !read.Now.Before(last.Schedule.Ends) || last.Period >= latest.Unix() {
+		return latest
+	}
+	covered, _ := l.Around(l.Scheduled(last.Period))
+	return covered
 }
 
 // Pass leaves all scheduled times up to that of a read behind. If the server's clock was set back, the loop follows it,

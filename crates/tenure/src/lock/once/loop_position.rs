@@ -28,13 +28,14 @@ impl LoopPosition {
     }
 
     /// Whether the loop should try to run the `latest` scheduled time, for which `call` is made.
-    /// `began_us` is when the loop began.
+    /// `began_us` is when the loop began. If the loop is done with that time, `call` may be moved
+    /// back to the last run of a former schedule.
     ///
     /// Only the first read can lead to a catch-up. If a later one shows a missed time that the loop
     /// has passed, the servers have lost that run's record.
     pub(super) fn should_try(
         &mut self,
-        call: &Call<'_>,
+        call: &mut Call<'_>,
         read: &RecordRead,
         latest: Interval,
         began_us: u64,
@@ -47,7 +48,13 @@ impl LoopPosition {
                 began_us
             }
         });
-        latest.scheduled_us > passed_us || self.has_retry_left(call, read, latest)
+        if latest.scheduled_us > passed_us {
+            return true;
+        }
+        if let Some(covered_us) = covered_by_former_run(call.period, read) {
+            call.began_us = call.began_us.min(covered_us);
+        }
+        self.has_retry_left(call, read, latest)
     }
 
     /// Leaves all scheduled times up to that of this read behind. If the servers' clocks were set
@@ -86,6 +93,19 @@ impl LoopPosition {
         let has_withdrawn = last.state == WITHDRAWN && last.holder == self.label && !is_own_try;
         has_begun && !has_withdrawn
     }
+}
+
+/// Returns the latest scheduled time up to that of the last run, if that run had a former schedule
+/// and its period lasts. A call for that time can only retry the run, whereas one for a later time
+/// would run the job even after a success.
+fn covered_by_former_run(period: &Period, read: &RecordRead) -> Option<u64> {
+    let last = read.record.as_ref()?;
+    let (theirs, other) = period.other_schedule_of(last)?;
+    if other != Former || !theirs.lasts_at(read.wall_us) {
+        return None;
+    }
+    let (covered, _) = period.intervals_around(period.scheduled_us(last.period)?)?;
+    Some(covered.scheduled_us)
 }
 
 /// Whether the job has run before, and is due in this period. After a change of schedule, nothing

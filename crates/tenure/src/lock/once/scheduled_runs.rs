@@ -240,7 +240,7 @@ impl ScheduledRuns {
         let mut call = Call::new(&self.key, &self.period, &self.name, latest.scheduled_us);
         call.max_outage = Some(REPORT_INTERVAL);
         call.withdrawal.clone_from(&self.withdrawal);
-        let should_try = self.position.should_try(&call, &read, latest, began_us);
+        let should_try = self.position.should_try(&mut call, &read, latest, began_us);
 
         let cause = mem::replace(&mut self.cause, Cause::Absence);
         if let Some((first, last)) = self.position.skip_to(latest, &self.period) {

@@ -117,10 +117,10 @@ fn loops_pass_the_cases_that_both_clients_share() {
                 read_us = time_us(at);
                 let (latest, next) = period.intervals_around(read_us).unwrap();
                 let name = period.record_name().unwrap();
-                let call = Call::new(&key, &period, &name, latest.scheduled_us);
+                let mut call = Call::new(&key, &period, &name, latest.scheduled_us);
                 let read = read_of(record.clone(), read_us);
-                let found = if position.should_try(&call, &read, latest, began_us) {
-                    ("tries", latest.scheduled_us)
+                let found = if position.should_try(&mut call, &read, latest, began_us) {
+                    ("tries", call.began_us)
                 } else {
                     position.pass(read_us);
                     ("waits for", next.scheduled_us)

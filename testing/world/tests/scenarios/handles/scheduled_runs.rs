@@ -8,7 +8,7 @@ use std::{
 
 use tenure::{
     error::AcquireError,
-    job::{Calendar, Once, Period, ScheduledRuns},
+    job::{Calendar, Once, Period, PeriodRun, ScheduledRuns},
 };
 use tenure_world::{Client, Server, Setup, Task, World, drop_at, sleep};
 
@@ -277,6 +277,57 @@ fn a_deploy_that_moves_a_job_retries_the_run_that_it_has_killed() {
         world.advance(55 * MINUTE);
         assert_eq!(log.runs.take(), [(60, 1), (60, 2), (next, 1)]);
     }
+}
+
+/// Begins the run for minute 0 of an hourly job. At minute 30, another instance is deployed, by
+/// whose schedule the job runs at minute 20.
+fn deploy_past_the_new_time(
+    world: &World,
+    [old, new]: [&Client; 2],
+    retries: u32,
+) -> (Log, PeriodRun, Task<()>) {
+    let log = Log::at_full_hour(world);
+    let run = due(world, &old.lock("job"), &cron("0 * * * *").retries(retries));
+    world.advance(30 * MINUTE);
+    let was = Calendar::new("0 * * * *", "UTC").unwrap();
+    let moved = log.start(new, &cron("20 * * * *").retries(retries).was(was));
+    assert_eq!(log.after(world, secs(5)), NONE);
+    (log, run, moved)
+}
+
+fn count_unfinished(world: &World) -> usize {
+    world.logs().iter().filter(|logged| logged.message.contains("did not finish")).count()
+}
+
+#[test]
+fn a_deploy_past_the_new_time_retries_or_reports_the_run_that_it_has_killed() {
+    for (retries, runs, unfinished) in [(1, vec![(0, 2)], 0), (0, vec![], 1)] {
+        in_each([Setup::Server, Setup::Quorum(3)], |world, deployment| {
+            let [alice, bob, _] = instances(world, deployment.url());
+            let (log, _run, _moved) = deploy_past_the_new_time(world, [&alice, &bob], retries);
+
+            alice.kill();
+
+            world.advance(2 * MINUTE);
+            assert_eq!(log.runs.take(), runs);
+            assert_eq!(count_unfinished(world), unfinished);
+            assert_eq!(log.after(world, 50 * MINUTE), [80]);
+            assert_eq!(count_unfinished(world), unfinished);
+            assert!(log.errors.borrow().is_empty());
+        });
+    }
+}
+
+#[test]
+fn a_deploy_past_the_new_time_repeats_no_run_that_finishes() {
+    let world = World::new();
+    let [alice, bob, _] = instances(&world, &world.server().url());
+    let (log, run, _moved) = deploy_past_the_new_time(&world, [&alice, &bob], 1);
+
+    world.finish(run.succeed()).unwrap();
+
+    assert_eq!(log.after(&world, 52 * MINUTE), [80]);
+    assert_eq!(count_unfinished(&world), 0);
 }
 
 #[test]
