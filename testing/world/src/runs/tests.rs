@@ -11,11 +11,15 @@ use tenure_testkit::{is_soak, scale, soak_seed};
 use super::{
     LoopPlan, Run, Situation, crossings, crowds,
     ledger::GUARDED_DATA,
+    maintenance::{Maintenance, Procedure, Standby, Step},
     minority, operated,
-    plan::{ClientPlan, Plan, PlannedFault, PlannedFaultKind, PlannedHold, stopped_waiters},
+    plan::{
+        ClientPlan, FREE_MS, HoldEnd, Plan, PlannedFault, PlannedFaultKind, PlannedHold,
+        stopped_waiters,
+    },
     sharing,
 };
-use crate::random::Draw;
+use crate::{Setup, random::Draw};
 
 /// This many new seeds in each pass of the soak. An ordinary run takes a sample of the first.
 fn seeds(count: u64) -> Range<u64> {
@@ -37,17 +41,32 @@ fn sound(plan: &Plan) -> Run {
 /// An event is a line that contains each of its parts, which ` … ` separates.
 ///
 /// A change to the engine or to a generator can lead a seed past the situation that it was chosen
-/// for. If this check fails, find a seed that reaches the situation, or write its plan out.
+/// for. If this check fails, write its plan out, or let [`one_reaches`] search for a seed.
 #[track_caller]
 fn reaches(plan: &Plan, events: &[&str]) -> Vec<String> {
     sound(plan);
     let story = plan.run_with_story().story;
-    let mut lines = story.iter();
-    for event in events {
-        let has_occurred = lines.any(|line| event.split(" … ").all(|part| line.contains(part)));
-        assert!(has_occurred, "{}\nseed {} does not reach {event:?}", story.join("\n"), plan.seed);
+    if let Some(event) = first_missing(&story, events) {
+        panic!("{}\nseed {} does not reach {event:?}", story.join("\n"), plan.seed);
     }
     story
+}
+
+/// Like [`reaches`], for events that depend on the times of single packets. Runs the plans until
+/// one has the events.
+#[track_caller]
+fn one_reaches(plans: impl IntoIterator<Item = Plan>, events: &[&str]) {
+    let is_reached = plans.into_iter().any(|plan| {
+        sound(&plan);
+        first_missing(&plan.run_with_story().story, events).is_none()
+    });
+    assert!(is_reached, "no plan reaches {events:?}");
+}
+
+fn first_missing<'a>(story: &[String], events: &[&'a str]) -> Option<&'a str> {
+    let mut lines = story.iter();
+    let mut events = events.iter().copied();
+    events.find(|event| !lines.any(|line| event.split(" … ").all(|part| line.contains(part))))
 }
 
 #[test]
@@ -111,6 +130,42 @@ fn key_tracking_follows_a_name_that_moves_to_a_successor() {
     let events =
         ["takes the address", "GETRANGE … witness … -MOVED", "pushes [invalidate … witness"];
     reaches(&Plan::with_maintenance(352), &events);
+}
+
+/// The waiter counts the replicas of a new primary, and some of them leave before its grant.
+#[test]
+fn a_waiter_that_counts_a_former_replica_gets_its_lock_once_it_has_given_that_up() {
+    let events = [
+        "release {job1}witness",
+        "renew {job1}witness … @client1",
+        "client1 logs WARN: writes go on without a replica",
+        "client1 logs DEBUG: acquired … witness",
+    ];
+    for (setup, procedures) in [
+        (Setup::Server, vec![Procedure::Demote; 2]),
+        (Setup::Cluster, vec![Procedure::ReplaceAllNodes]),
+    ] {
+        let step = |procedure| Step { pause_ms: 5_000, key: 1, procedure };
+        let maintenance = Maintenance {
+            setup,
+            has_one_seed: false,
+            ignores_replicas: false,
+            lag_ms: 0,
+            steps: procedures.into_iter().map(step).collect(),
+            standby: Standby::Waiting,
+        };
+        let plan = |seed| Plan {
+            maintenance: Some(maintenance.clone()),
+            has_resp3: true,
+            ..Plan::calm(
+                seed,
+                1,
+                vec![ClientPlan::once(1, PlannedHold::BRIEF); 2],
+                &mut Draw::new(seed),
+            )
+        };
+        one_reaches((0..20).map(plan), &events);
+    }
 }
 
 /// The server hangs for longer than `close` would wait for an unreachable one.
@@ -201,10 +256,10 @@ fn a_denied_command_is_not_taken_for_a_value_of_another_type() {
 /// `client4` is patient. A negative ticket is the time that a caller has waited in its client.
 #[test]
 fn patient_callers_that_have_waited_in_their_clients_are_served_by_their_backdated_requests() {
-    for seed in [9_571_380, 9_609_796, 239_284_645] {
-        let plan = crowds::crowd(seed, &mut Draw::new(seed));
-        assert!(plan.promises_order() && plan.clients[4].is_patient(), "seed {seed}");
-        reaches(&plan, &["@client4 tenure: … '' '' - … queued", "client4 holds"]);
+    for first in [9_571_380, 9_609_796, 239_284_645] {
+        let plans = (first..first + 40).map(|seed| crowds::crowd(seed, &mut Draw::new(seed)));
+        let plans = plans.filter(|plan| plan.promises_order() && plan.clients[4].is_patient());
+        one_reaches(plans, &["@client4 tenure: … '' '' - … queued", "client4 holds"]);
     }
 }
 
@@ -239,7 +294,14 @@ fn the_release_of_an_idle_client_reaches_a_restarted_primary_of_sentinels() {
 #[test]
 fn a_successor_watch_keeps_its_suspect_if_the_servers_clock_is_slower() {
     let events = ["client1 is stopped", "@client2 … queued held … @client1 0 ", "client2 holds"];
-    reaches(&crossings::long_queue(80_043_626, &mut Draw::new(80_043_626)), &events);
+    let holder = PlannedHold { ttl_ms: FREE_MS, end: HoldEnd::Detach, ..PlannedHold::BRIEF };
+    let plan = |seed| {
+        let draw = &mut Draw::new(seed);
+        let mut plan = Plan::stopped_crowd(seed, draw, holder, PlannedHold::BRIEF, 15, 1_000);
+        plan.clients[2].drift_ppm = 500;
+        plan
+    };
+    one_reaches((0..300).map(plan), &events);
 }
 
 /// So the examination after trouble asks no more than a new client can do.
