@@ -1,7 +1,7 @@
 //! After temporary trouble, a client works as well as a new one.
 
 use tenure::{LossReason, Renewal, error::NodeErrorKind};
-use tenure_world::{Client, Instead, Route, Server, Setup, World};
+use tenure_world::{Client, Instead, Route, Server, Setup, Trouble, World};
 
 use super::kind_of;
 use crate::{LONG, in_each, ms, secs};
@@ -63,6 +63,29 @@ fn a_client_gets_its_turn_again_after_a_refused_subscription() {
             world.advance(pause);
 
             assert!(keeps_its_turn(world, at.url(), &alice), "{error_text}");
+        });
+    }
+}
+
+/// The holder's heartbeats find the refusal expired, while its new connection has run no script. So
+/// they know no key with which to test notifications.
+#[test]
+fn a_client_that_only_held_since_a_refused_subscription_gets_its_turn_at_once() {
+    for idle in [secs(2), secs(12)] {
+        in_each([Setup::Server, Setup::Sentinel, Setup::Cluster], |world, at| {
+            let server = &at.servers_of("k")[0];
+            let alice = world.client("alice", at.url());
+            let _guard = world.finish(alice.lock("{k}held").ttl(LONG).acquire()).unwrap();
+            world.advance(secs(1));
+            server.kill_clients();
+            server.set_trouble(Some(Trouble::Busy));
+            world.finish(alice.lock("k").acquire_within(secs(1))).unwrap_err();
+            world.advance(secs(2));
+            server.set_trouble(None);
+
+            world.advance(idle);
+
+            assert!(keeps_its_turn(world, at.url(), &alice), "after {idle:?}");
         });
     }
 }

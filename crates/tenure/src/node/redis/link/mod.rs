@@ -738,6 +738,7 @@ impl<'a> OpenLink<'a> {
         }
         if !self.link.queue.is_empty() || self.link.probe.is_some() {
             self.retry_refused();
+            self.retest_notifications();
         }
         if self.link.purpose.is_acknowledged {
             return self.write_acknowledged();

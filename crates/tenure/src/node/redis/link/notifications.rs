@@ -42,6 +42,8 @@ pub(super) struct Notifications {
     queued_for: Option<LockKey>,
     /// The lock for which a caller most recently began to wait.
     pub(super) last_queued_for: Option<LockKey>,
+    /// Whether the test of refused notifications is due, and has not begun for lack of a key.
+    is_retest_due: bool,
     /// With RESP2, a second connection that receives the notifications.
     pub(super) listener: Option<Listener>,
     subscriptions: Subscriptions,
@@ -53,6 +55,7 @@ impl Notifications {
             channels: Channels::new(now),
             queued_for: None,
             last_queued_for: None,
+            is_retest_due: false,
             listener: None,
             subscriptions: Subscriptions::default(),
         }
@@ -156,9 +159,21 @@ impl OpenLink<'_> {
         if let Some(listener) = listener {
             listener.pubsub.reset();
         }
+        self.session.notifications.is_retest_due = true;
+        self.retest_notifications();
+    }
+
+    /// Begins the test of refused notifications, if it is due. Without a key at hand, it stays due
+    /// until the next request, since a proxy may hang up on a script without a key.
+    pub(super) fn retest_notifications(&mut self) {
+        if !self.session.notifications.is_retest_due
+            || self.link.facts.notifications() != Feature::Retrying
+        {
+            return;
+        }
         let key = self.link.queue.iter().find_map(|request| request.op.first_key());
-        // Skip the test if no key is at hand, since a proxy may hang up on a script without a key.
         let Some(key) = key.or_else(|| self.session.scripts.permitted()).cloned() else { return };
+        self.session.notifications.is_retest_due = false;
         if !self.probe_notifications(Some(&key)) {
             self.link.probe = Some(Some(key));
         }
