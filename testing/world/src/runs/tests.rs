@@ -167,6 +167,13 @@ fn a_waiter_gives_up_a_former_replica_before_its_grant() {
     }
 }
 
+/// One connection for data leads to the new primary, and another to the demoted one.
+#[test]
+fn a_read_after_a_planned_failover_sees_the_holders_own_commit() {
+    let plan = Plan::with_maintenance(270_635_279).with_data().unwrap();
+    reaches(&plan, &["hands its role and address", ":ledger 1 0 … READONLY"]);
+}
+
 /// The server hangs for longer than `close` would wait for an unreachable one.
 #[test]
 fn close_waits_for_a_slow_server_of_a_quorum() {

@@ -103,6 +103,24 @@ fn a_redis_client_that_lags_at_the_former_primary_reads_no_stale_stock() {
 }
 
 #[test]
+fn a_replica_that_has_the_grant_but_lacks_the_holders_commit_serves_no_read() {
+    let world = World::new();
+    let primary = shop(&world);
+    let replica = primary.add_replica();
+    let alice = world.client("alice", &format!("{}?replicas=0", primary.url()));
+    let guard = hold(&world, &alice.lock("k"));
+    world.advance(ms(100));
+    replica.set_lag(secs(1));
+
+    commit(&world, &primary, &setting_stock(&world, &guard.lease(), 9)).unwrap();
+
+    assert_eq!(replica.holders("k"), [guard.token().as_str()]);
+    let stale = read_stock(&world, &replica, &guard.lease());
+    assert!(matches!(stale, Err(GuardError::Unavailable { .. })), "{stale:?}");
+    assert_eq!(read_stock(&world, &primary, &guard.lease()).unwrap(), "9");
+}
+
+#[test]
 fn a_repeated_commit_succeeds_while_its_receipt_lasts_and_is_unknown_afterwards() {
     let world = World::new();
     let server = shop(&world);

@@ -137,14 +137,17 @@ fn writes(node: &mut Node) -> String {
     lines.find(|line| line.starts_with("rdb_changes_since_last_save:")).unwrap().to_owned()
 }
 
-/// Whether two effects differ only as intended: in the list of reads that a refusal names, or in the
-/// reply to a call that lacks a permission.
+/// Whether two effects differ only as intended: in the list of reads that a refusal names, in the
+/// reply to a call that lacks a permission, or in that a replica refuses a read.
 fn differs_as_intended(case: &Case, copy: usize, released: &Effect, today: &Effect) -> bool {
-    let Some(before) = released.reply.error() else { return false };
     if today.data != released.data {
         return false;
     }
     let now = today.reply.error().unwrap_or_default();
+    let Some(before) = released.reply.error() else {
+        let is_at_replica = matches!(case.copies[copy].state, State::Replica);
+        return case.call.id.is_none() && is_at_replica && now.contains("READONLY");
+    };
     if now.replace("SMISMEMBER, ", "") == before {
         return true;
     }

@@ -33,7 +33,7 @@ fn a_cluster_node_runs_calls_only_within_the_slot_of_the_lock() {
 }
 
 #[test]
-fn a_replica_receives_the_writes_with_their_receipt_and_commits_nothing_itself() {
+fn a_replica_receives_the_writes_with_their_receipt_and_runs_no_call_itself() {
     for kind in ServerKind::ALL {
         let primary = Server::builder(kind).tcp().args(["--repl-diskless-sync-delay", "0"]).start();
         let port = primary.port().unwrap().to_string();
@@ -53,10 +53,11 @@ fn a_replica_receives_the_writes_with_their_receipt_and_commits_nothing_itself()
         let sold = words("XRANGE sold - +");
         assert_eq!(replica.cmd(&sold), primary.cmd(&sold), "{kind}");
 
-        assert_eq!(replica.cmd(&Guarded::read("GET stock").to_command()).int(), -2, "{kind}");
         let next = Guarded { id: Some(3), ..Guarded::commit(&["DECR stock"]) };
-        let refusal = replica.cmd(&next.to_command());
-        assert!(refusal.error().unwrap().contains("READONLY"), "{kind}: {refusal:?}");
+        for call in [&next, &Guarded::read("GET stock")] {
+            let refusal = replica.cmd(&call.to_command());
+            assert!(refusal.error().unwrap().contains("READONLY"), "{kind}: {refusal:?}");
+        }
 
         assert!(replica.cmd(&["REPLICAOF", "NO", "ONE"]).is_ok());
         let repeated = [&sale, &failing].map(|commit| replica.cmd(&commit.to_command()));
