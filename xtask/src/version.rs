@@ -52,13 +52,13 @@ pub(crate) fn outdated(sources: &[SourceFile], version: &str) -> Result<Vec<Sour
 }
 
 fn check_series(version: &str) -> Result<(), String> {
-    let patch = version.strip_prefix("0.1.").and_then(|patch| patch.parse::<u32>().ok());
-    if patch.is_some_and(|patch| format!("0.1.{patch}") == version) {
+    let patch = version.strip_prefix("0.2.").and_then(|patch| patch.parse::<u32>().ok());
+    if patch.is_some_and(|patch| format!("0.2.{patch}") == version) {
         return Ok(());
     }
     Err(format!(
-        "the version {version:?} is not 0.1.N. Users' manifests ask for 0.1.0, and cargo accepts \
-         only 0.1.N for that."
+        "the version {version:?} is not 0.2.N. Users' manifests ask for 0.2.0, and cargo accepts \
+         only 0.2.N for that."
     ))
 }
 
@@ -129,15 +129,15 @@ mod tests {
 
     #[test]
     fn a_version_that_breaks_users_or_package_managers_is_refused() {
-        assert_eq!(check_series("0.1.10"), Ok(()));
-        for bad in ["", "0.2.0", "1.0.0", "v0.1.2", "0.1", "0.1.02", "0.1.+2", "0.1.2-rc1"] {
+        assert_eq!(check_series("0.2.10"), Ok(()));
+        for bad in ["", "0.1.9", "0.3.0", "v0.2.2", "0.2", "0.2.02", "0.2.+2", "0.2.2-rc1"] {
             assert!(check_series(bad).is_err(), "{bad}");
         }
     }
 
     #[test]
     fn a_new_version_reaches_the_lock_files_of_other_workspaces_but_not_the_figures() {
-        let changed = outdated(&files::sources().unwrap(), "0.1.999").unwrap();
+        let changed = outdated(&files::sources().unwrap(), "0.2.999").unwrap();
         let has = |path: &str| changed.iter().any(|source| source.path == path);
         assert!(has("examples/service/Cargo.lock") && has("testing/drivers/seller/Cargo.lock"));
         assert!(!has("docs/contributing/benchmarks.md") && !has("examples/service/Cargo.toml"));
@@ -147,6 +147,6 @@ mod tests {
     fn a_file_in_which_the_version_cannot_be_found_is_an_error() {
         let mut sources = files::sources().unwrap();
         sources.retain(|source| source.path != "go/gocron/go.mod");
-        assert!(outdated(&sources, "0.1.1").unwrap_err().starts_with("go/gocron/go.mod"));
+        assert!(outdated(&sources, "0.2.1").unwrap_err().starts_with("go/gocron/go.mod"));
     }
 }

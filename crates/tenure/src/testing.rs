@@ -6,7 +6,7 @@
 //!
 //! ```toml
 //! [dev-dependencies]
-//! tenure = { version = "0.1", features = ["testing"] }
+//! tenure = { version = "0.2", features = ["testing"] }
 //! ```
 //!
 //! ```
