@@ -23,7 +23,7 @@
 //! `list` lists locks among many other keys and among none, on its own server and its own cluster.
 //!
 //! `peers` compares tenure with the lock libraries of `testing/drivers/`, on the newest Valkey, for about
-//! 50 minutes. A run of all of them writes `docs/figures/peers.json` row by row, and then the documents
+//! an hour. A run of all of them writes `docs/figures/peers.json` row by row, and then the documents
 //! and charts that are made from it; `--documents` writes only these. A run with `--quick`, `--rows`
 //! or the names of some peers writes `target/peers.json`, and compares ratios with the first file,
 //! which also has the names of the rows. With `--merge`, the figures of the rows replace those in

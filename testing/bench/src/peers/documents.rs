@@ -10,7 +10,7 @@ use super::language::{Bilingual, Language};
 use super::record::Record;
 use super::row::BenchRow;
 use super::shop_table::{for_performance, for_readme};
-use super::summary::{price, summary};
+use super::summary::price;
 use super::table::table;
 use crate::Trouble;
 
@@ -100,13 +100,9 @@ fn part(name: &str, record: &Record, language: Language) -> Result<String, Troub
         "price" => return price(record),
         "instructions" => return Ok(recorded_counts()?.table()),
         "shop" => return for_performance(record, language),
-        "shop-summary" => {
-            let performance = fs::read_to_string(workspace_dir().join(PERFORMANCE))?;
-            return for_readme(record, &performance, language);
-        }
         "summary" => {
             let performance = fs::read_to_string(workspace_dir().join(PERFORMANCE))?;
-            return summary(record, &performance, language);
+            return for_readme(record, &performance, language);
         }
         _ => {}
     }

@@ -22,7 +22,7 @@ pub(super) struct Extent {
 }
 
 impl Extent {
-    /// All rows together take about 50 minutes. The speed of a machine changes within seconds, so
+    /// All rows together take about an hour. The speed of a machine changes within seconds, so
     /// many short rounds give better ratios than a few long ones.
     pub(super) fn full(row: BenchRow) -> Self {
         let (rounds, millis) = match row {

@@ -136,8 +136,7 @@ pub(super) const SALE_REPLICAS: BenchRow = BenchRow::Sale(Demand::Workers, Stora
 pub(super) const CROWD_FAST: BenchRow = BenchRow::Sale(Demand::Crowd, Storage::FastDisk);
 pub(super) const CROWD_SLOW_DISK: BenchRow = BenchRow::Sale(Demand::Crowd, Storage::SlowDisk);
 pub(super) const CROWD_REPLICAS: BenchRow = BenchRow::Sale(Demand::Crowd, Storage::Replicas);
-pub(super) const BUYERS_240: BenchRow =
-    BenchRow::Sale(Demand::Buyers(Rate::FourFifths), Storage::FastDisk);
+const BUYERS_240: BenchRow = BenchRow::Sale(Demand::Buyers(Rate::FourFifths), Storage::FastDisk);
 pub(super) const RUSH: BenchRow = BenchRow::Sale(Demand::Buyers(Rate::Rush), Storage::FastDisk);
 pub(super) const MANY_ITEMS: BenchRow =
     BenchRow::Sale(Demand::ManyItems(Processes::Four), Storage::FastDisk);
@@ -145,7 +144,13 @@ pub(super) const MANY_ITEMS_ONE_PROCESS: BenchRow =
     BenchRow::Sale(Demand::ManyItems(Processes::One), Storage::FastDisk);
 
 impl BenchRow {
-    pub(super) const ALL: [Self; 30] = [
+    pub(super) const ALL: [Self; 36] = [
+        Self::Shop(ShopLoad::Buyers),
+        Self::Shop(ShopLoad::Burst),
+        Self::Shop(ShopLoad::Workers),
+        Self::Shop(ShopLoad::NoWork),
+        Self::Shop(ShopLoad::ManyItems),
+        Self::Shop(ShopLoad::Failover),
         SALE_FAST,
         SALE_SLOW_DISK,
         SALE_REPLICAS,
@@ -178,20 +183,9 @@ impl BenchRow {
         Self::Cluster,
     ];
 
-    /// These are measured only by name, until the file of figures has them.
-    const SHOP: [Self; 6] = [
-        Self::Shop(ShopLoad::Buyers),
-        Self::Shop(ShopLoad::Burst),
-        Self::Shop(ShopLoad::Workers),
-        Self::Shop(ShopLoad::NoWork),
-        Self::Shop(ShopLoad::ManyItems),
-        Self::Shop(ShopLoad::Failover),
-    ];
-
     pub(super) fn named(name: &str) -> Result<Self, Trouble> {
-        let rows = || Self::ALL.into_iter().chain(Self::SHOP);
-        let known = || rows().map(Self::name).collect::<Vec<_>>().join(", ");
-        let found = rows().find(|row| row.name() == name);
+        let known = || Self::ALL.map(Self::name).join(", ");
+        let found = Self::ALL.into_iter().find(|row| row.name() == name);
         found.ok_or_else(|| format!("no row {name:?}; there are {}", known()).into())
     }
 
@@ -391,7 +385,7 @@ pub(super) const HOLDS: Measure =
 pub(super) const SALES: Measure =
     only_in_table("sales_per_s", Better::High, Bilingual("sales per second", "每秒成交数"));
 
-pub(super) const LONGEST_WAIT: Measure =
+const LONGEST_WAIT: Measure =
     only_in_table("wait_max_ms", Better::Low, Bilingual("longest wait, ms", "最长等待，ms"));
 
 pub(super) const TIMEOUTS: Measure = only_in_table(
