@@ -82,7 +82,7 @@ func (g *Guard) renew() {
 	withFence := sent >= g.fenceDue && mayExtendFence && !options.ManualRenewal
 	g.mu.Unlock()
 
-	failure := g.raiseTTL(g.values, ttl, withFence)
+	start, failure := g.raiseTTL(g.values, wire.Renew{TTL: ttl, WithFence: withFence, IsRoutine: true})
 
 	var failedAt clock.Instant
 	if failure != nil {
@@ -91,7 +91,8 @@ func (g *Guard) renew() {
 		// If the renewal has timed out but is still under way, wait for its answer. A second renewal would only queue
 		// behind it at the server.
 		if late, isAnswered := transport.AwaitLate(failure); isAnswered {
-			failure = g.applyRenewal(late, sent, ttl)
+			start = g.startOfValidity(late, sent)
+			failure = g.applyRenewal(late, start, ttl)
 		}
 	}
 
@@ -105,7 +106,7 @@ func (g *Guard) renew() {
 		return
 	}
 	if !options.ManualRenewal {
-		g.renewAt = nextRenewal(sent, ttl)
+		g.renewAt = nextRenewal(start, ttl)
 	}
 	if withFence {
 		g.fenceDue = sent.Add(fenceInterval)
@@ -136,23 +137,24 @@ func (g *Guard) extendConfirmed(ctx context.Context, ttl time.Duration) error {
 	var repeats transport.Repeats
 	for {
 		sent := clock.Now()
-		err := g.raiseTTL(ctx, ttl, true)
+		_, err := g.raiseTTL(ctx, wire.Renew{TTL: ttl, WithFence: true})
 		if !repeats.Pause(ctx, g.lock.client.primary, g.lock.key, sent, err) || g.Err() != nil {
 			return err
 		}
 	}
 }
 
-// raiseTTL asks the server once, and extends or ends the lease by its answer. It returns an error
-// if the outcome is unknown.
-func (g *Guard) raiseTTL(ctx context.Context, ttl time.Duration, withFence bool) error {
+// raiseTTL sends this renewal once for the guard's lock, and extends or ends the lease by its answer. It returns the time
+// from which the new TTL counts, or an error if the outcome is unknown.
+func (g *Guard) raiseTTL(ctx context.Context, request wire.Renew) (start clock.Instant, err error) {
 	g.mu.Lock()
-	g.longestTTL = max(g.longestTTL, ttl)
+	g.longestTTL = max(g.longestTTL, request.TTL)
 	sent := clock.Now()
 	g.lastRequest = sent
 	g.unsettledRenewals++
 	g.mu.Unlock()
-	request := wire.Renew{Keys: g.lock.keys(), Token: g.release.token, TTL: ttl, WithFence: withFence}
+	request.Keys = g.lock.keys()
+	request.Token = g.release.token
 	result, err := g.release.session.Do(ctx, request, transport.RequestLimit(g.lock.options.TTL))
 	if !result.WasResent && transport.OutcomeOf(err) != transport.Unknown {
 		g.mu.Lock()
@@ -160,12 +162,23 @@ func (g *Guard) raiseTTL(ctx context.Context, ttl time.Duration, withFence bool)
 		g.mu.Unlock()
 	}
 	if err != nil {
-		return err
+		return 0, err
 	}
-	return g.applyRenewal(result, sent, ttl)
+	start = g.startOfValidity(result, sent)
+	return start, g.applyRenewal(result, start, request.TTL)
 }
 
-func (g *Guard) applyRenewal(result transport.Result, sent clock.Instant, ttl time.Duration) error {
+// startOfValidity returns when a renewal that was made at sent has left the client, since the server cannot have run it
+// earlier. So a backlog in the client makes renewals rarer, and does not use up their validity.
+func (g *Guard) startOfValidity(result transport.Result, sent clock.Instant) clock.Instant {
+	if g.lock.options.ManualRenewal {
+		// The check of a fixed lease must not prolong it.
+		return sent
+	}
+	return sent.Add(result.Queued)
+}
+
+func (g *Guard) applyRenewal(result transport.Result, start clock.Instant, ttl time.Duration) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	now := clock.Now()
@@ -176,7 +189,7 @@ func (g *Guard) applyRenewal(result transport.Result, sent clock.Instant, ttl ti
 	switch result.Kind {
 	case wire.Renewed:
 		g.lastRequest = now
-		g.trustedUntil = max(g.trustedUntil, sent.Add(clock.Trusted(ttl)))
+		g.trustedUntil = max(g.trustedUntil, start.Add(clock.Trusted(ttl)))
 	case wire.Gone, wire.Held, wire.WrongType:
 		g.lose(lossOf(result.Answer))
 	default:

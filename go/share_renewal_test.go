@@ -178,3 +178,24 @@ func TestAShareExtendsTheFenceKeyWheneverItsLeaseCouldOutlastIt(t *testing.T) {
 		})
 	}
 }
+
+func TestRenewalsThatQueueInTheClientBecomeRarerAndCostNoLease(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		w.useVirtualServerClock()
+		u := w.userWithConnections(1)
+		const longTTL = 8 * time.Second
+		var guards []*Guard
+		for i := range 1500 {
+			guards = append(guards, w.hold(u.Lock(fmt.Sprint(w.key, ":", i), Options{TTL: longTTL}).Reader()))
+			time.Sleep(2 * time.Millisecond)
+		}
+		// At 256 renewals a round trip, one for each lease takes two thirds of the TTL.
+		u.setLatency(900 * time.Millisecond)
+
+		time.Sleep(4 * longTTL)
+
+		u.setLatency(0)
+		held := slices.DeleteFunc(guards, func(g *Guard) bool { return g.Err() != nil })
+		w.check(len(held) == 1500, "only %d leases are left", len(held))
+	})
+}

@@ -31,7 +31,7 @@ func (c *call) finishLate() {
 		return
 	}
 	if c.err == nil {
-		r.late.result = Result{Answer: *c.answer, Copies: r.sends, WasResent: r.wasResent}
+		r.late.result = Result{Answer: *c.answer, Copies: r.sends, WasResent: r.wasResent, Queued: r.queued}
 		r.late.hasAnswer = true
 	}
 	close(r.late.done)

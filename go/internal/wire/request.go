@@ -90,6 +90,8 @@ type Renew struct {
 	TTL   time.Duration
 	// WithFence also extends the fence key.
 	WithFence bool
+	// IsRoutine says that no caller waits for the answer. It is not sent.
+	IsRoutine bool
 }
 
 func (r Renew) Script() *Script { return r.choose(RenewScript, ShareRenewScript) }
