@@ -230,7 +230,7 @@ fn count_blocks<F: Future>(world: &World, prompt: usize, call: F) -> Option<(F::
         world.advance(TTL * 3 / 2);
         Some((world.finish(drop_at(0, &mut call))?, blocks))
     });
-    Some(ended.expect("the call ends"))
+    Some(ended.unwrap())
 }
 
 /// One block for each step that a start needs: a read, the lock, a read under it, and the record.

@@ -5,7 +5,10 @@ use std::time::Duration;
 use tenure_world::{Client, Server, World};
 
 use super::{Pair, append, counting, with_each_pair};
-use crate::{lease::hold, ms, secs};
+use crate::{
+    lease::{acquiring, hold},
+    ms, secs,
+};
 
 /// The time that 30 sales take at a distance of 50 ms, so over several seconds.
 fn time_of_sales(world: &World, client: &Client, primary: &Server) -> Duration {
@@ -72,8 +75,8 @@ fn a_waiter_looks_once_a_second_at_a_primary_with_a_replica_and_else_only_with_i
         (0..replicas).for_each(|_| _ = primary.add_replica());
         let url = primary.url() + setting;
         let [alice, bob] = ["alice", "bob"].map(|name| world.client(name, &url));
-        hold(&world, &alice.lock("k").ttl(secs(3600))).detach();
-        let _waiter = crate::lease::acquiring(&bob, bob.lock("k"));
+        let _token = hold(&world, &alice.lock("k").ttl(secs(3600))).detach();
+        let _waiter = acquiring(&bob, bob.lock("k"));
         world.advance(secs(5));
         primary.take_received();
 
