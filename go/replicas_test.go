@@ -368,52 +368,6 @@ func TestAShortHandOverIsConfirmedAfterTheLastReplicaWasGivenUp(t *testing.T) {
 	})
 }
 
-func TestAllWaitingClientsGiveUpADeadReplicaTogether(t *testing.T) {
-	everywhere(t, func(w *world) {
-		holder, replica := w.withReplica()
-		w.pretendThatSentinelsHear(replica, new(atomic.Pointer[time.Time]))
-		guard := w.hold(holder.lock)
-		var waiters []<-chan outcome
-		for range 4 {
-			u := w.user()
-			u.set(replica.delayWait)
-			waiters = append(waiters, w.wait(w.Context(), u.lock))
-			time.Sleep(time.Millisecond)
-		}
-		replica.fail("gone")
-		began := time.Now()
-
-		for _, waiter := range waiters {
-			w.ok(guard.Release(w.Context()))
-			guard = w.granted(waiter, 5*time.Second)
-			took := time.Since(began)
-			w.check(took >= 3*time.Second && took < 5500*time.Millisecond, "a waiter has its lock after %v", took)
-		}
-	})
-}
-
-func TestAWaiterLooksOnceASecondOnlyAtAPrimaryWithAReplica(t *testing.T) {
-	// A waiter behind the first polls about every 4 s, and a poll may take a look along.
-	const polls = 20
-	for hasReplica, most := range map[bool]int{false: polls, true: 60 + polls} {
-		onOneServer(t, func(w *world) {
-			u := w.user()
-			if hasReplica {
-				u, _ = w.withReplica()
-			}
-			w.hold(w.user().Lock(w.key, Options{TTL: time.Hour}))
-			w.wait(w.Context(), w.user().lock)
-			time.Sleep(time.Millisecond)
-			w.wait(w.Context(), u.lock)
-			before := u.countNamed("info")
-			time.Sleep(time.Minute)
-			looks := u.countNamed("info") - before
-			w.check(looks <= most, "there were %d looks", looks)
-			w.check(!strings.Contains(w.logged(), "replica"), "it has logged %s", w.logged())
-		})
-	}
-}
-
 func TestAWaitThatDoesNotWorkIsLeftOutForAMinuteWithOneWarning(t *testing.T) {
 	for _, reply := range []any{"0", wire.Refusal("ERR forbid command")} {
 		everywhere(t, func(w *world) {

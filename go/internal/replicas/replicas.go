@@ -42,24 +42,12 @@ type Name = wire.FollowerName
 type counted struct {
 	name Name
 	// hasMissed says that this replica has missed the last write. failingSince is when the first of those was sent that
-	// it has missed in a row, or unheardSince if that is earlier.
+	// it has missed in a row.
 	hasMissed    bool
 	failingSince clock.Instant
-	// unheardSince is when the first of the looks was answered that have shown it gone or silent in a row, or zero.
-	unheardSince clock.Instant
 }
 
 func (c counted) isFailing() bool { return c.hasMissed }
-
-// hasFailedTooLong reports whether the replica has missed its writes for long enough to be given up.
-func (c counted) hasFailedTooLong(now clock.Instant) bool {
-	return c.isFailing() && now >= c.failingSince.Add(patience)
-}
-
-// isUnheardTooLong reports whether the looks have missed the replica for long enough to give it up.
-func (c counted) isUnheardTooLong(now clock.Instant) bool {
-	return c.unheardSince != 0 && now >= c.unheardSince.Add(patience)
-}
 
 // Wait is a WAIT behind some writes, with its answer.
 type Wait struct {
@@ -112,30 +100,18 @@ func (s *State) TakeDueLook(now clock.Instant) bool {
 	return isDue
 }
 
-// RecordLook counts the new replicas in a look that was sent at sent, and gives up those that the looks have missed for
-// long enough.
-//
-// A client that waits for a lock has no write to confirm. If only missed writes counted, each client in a queue would
-// begin its own wait for a dead replica when it gets the lock.
-func (s *State) RecordLook(now, sent clock.Instant, listing wire.Listing, witness func() Witness) Warning {
-	if !s.learnFromLook(now, sent, listing, witness) {
-		return Warning{}
-	}
-	return s.giveUpOverdue(now, counted.isUnheardTooLong, listing, false, witness)
-}
-
-// learnFromLook records what a look shows. It reports whether that is the latest look, and shows a primary.
-func (s *State) learnFromLook(now, sent clock.Instant, listing wire.Listing, witness func() Witness) bool {
+// RecordLook counts the new replicas in a look that was sent at sent.
+func (s *State) RecordLook(sent clock.Instant, listing wire.Listing, witness func() Witness) {
 	// Looks overtake each other, and an old one may list a replica that has gone since.
 	if sent < s.lookedAt {
-		return false
+		return
 	}
 	s.nextLook = 0
 	if listing.IsShown {
 		s.nextLook = sent.Add(lookInterval)
 	}
 	if !listing.IsPrimary || sent < s.pauseEnds {
-		return false
+		return
 	}
 	isNew := s.lookedAt == 0
 	gap := time.Duration(sent - s.lookedAt)
@@ -153,17 +129,6 @@ func (s *State) learnFromLook(now, sent clock.Instant, listing wire.Listing, wit
 	if (isNew || gap > patience) && !s.counts(Name{}) && witness().suspectsPrimary() {
 		s.counted = append(s.counted, counted{})
 	}
-	for i := range s.counted {
-		replica := &s.counted[i]
-		switch {
-		case isHeardIn(listing, replica.name):
-			replica.unheardSince = 0
-		// After a gap, nothing shows that a replica has stayed away.
-		case replica.unheardSince == 0 || gap > patience:
-			replica.unheardSince = now
-		}
-	}
-	return true
 }
 
 func (s *State) countNew(listing wire.Listing) {
@@ -182,7 +147,7 @@ func (s *State) counts(name Name) bool {
 // Judge judges a WAIT by the look that has followed it on its connection. The WAIT must follow a write, since any other
 // succeeds without a replica.
 func (s *State) Judge(now clock.Instant, wait Wait, listing wire.Listing, witness func() Witness) (Verdict, Warning) {
-	s.learnFromLook(now, wait.Sent, listing, witness)
+	s.RecordLook(wait.Sent, listing, witness)
 	if listing.IsShown && !listing.IsPrimary {
 		return InDoubt, Warning{}
 	}
@@ -198,8 +163,7 @@ func (s *State) Judge(now clock.Instant, wait Wait, listing wire.Listing, witnes
 	hasAnyConfirmed := s.recordConfirmers(now, wait.Sent, confirmers)
 	var warning Warning
 	if slices.ContainsFunc(s.counted, counted.isFailing) {
-		s.slowInARow = 0
-		warning = s.giveUpOverdue(now, counted.hasFailedTooLong, listing, hasAnyConfirmed, witness)
+		warning = s.giveUpOverdue(now, listing, hasAnyConfirmed, witness)
 	} else {
 		warning = s.recordDelay(took - wait.RoundTrip)
 	}
@@ -235,15 +199,11 @@ func (s *State) recordConfirmers(now, sent clock.Instant, confirmers []wire.Foll
 		replica := &s.counted[i]
 		if _, hasConfirmed := find(confirmers, replica.name); hasConfirmed {
 			replica.hasMissed = false
-			replica.unheardSince = 0
 			hasAnyConfirmed = true
 			continue
 		}
 		if !replica.isFailing() || !continues {
 			replica.failingSince = sent
-		}
-		if replica.unheardSince != 0 {
-			replica.failingSince = min(replica.failingSince, replica.unheardSince)
 		}
 		replica.hasMissed = true
 		s.lastFailure = now
@@ -251,12 +211,10 @@ func (s *State) recordConfirmers(now, sent clock.Instant, confirmers []wire.Foll
 	return hasAnyConfirmed
 }
 
-// giveUpOverdue gives up the replicas whose trouble has lasted too long, if the fault is their own.
-func (s *State) giveUpOverdue(
-	now clock.Instant, hasLastedTooLong func(counted, clock.Instant) bool,
-	listing wire.Listing, hasAnyConfirmed bool, witness func() Witness,
-) Warning {
-	isOverdue := func(c counted) bool { return hasLastedTooLong(c, now) }
+// giveUpOverdue gives up the replicas that have failed for long enough, if the fault is their own.
+func (s *State) giveUpOverdue(now clock.Instant, listing wire.Listing, hasAnyConfirmed bool, witness func() Witness) Warning {
+	s.slowInARow = 0
+	isOverdue := func(c counted) bool { return c.isFailing() && now >= c.failingSince.Add(patience) }
 	// Replicas that are connected but all silent may have lost sight of the primary.
 	followers := listing.Followers
 	mayBeElecting := !hasAnyConfirmed && !slices.ContainsFunc(followers, isHeardReplica) && slices.ContainsFunc(followers, mayBePromoted)
@@ -286,7 +244,7 @@ func (s *State) verdict(listing wire.Listing) Verdict {
 		if !replica.isFailing() {
 			continue
 		}
-		if !isHeardIn(listing, replica.name) {
+		if follower, isListed := find(listing.Followers, replica.name); !isListed || !isHeardReplica(follower) {
 			return InDoubt
 		}
 		verdict = Lagging
@@ -320,11 +278,6 @@ func find(followers []wire.Follower, name Name) (wire.Follower, bool) {
 		}
 	}
 	return wire.Follower{}, false
-}
-
-func isHeardIn(listing wire.Listing, name Name) bool {
-	follower, isListed := find(listing.Followers, name)
-	return isListed && isHeardReplica(follower)
 }
 
 // isHeardReplica reports whether a follower is a replica that still acknowledges, and so is neither cut off nor

@@ -71,10 +71,7 @@ func (b *bench) take(words []string) {
 		b.witness = Witness{HaveReplicasFailed: true}
 	case "look":
 		age := b.span(append(words, "0")[1])
-		b.recordWarning(b.state.RecordLook(b.now, b.now-clock.Instant(age), b.listing, func() Witness { return b.witness }))
-	case "look-after":
-		b.take([]string{"pass", words[1]})
-		b.take([]string{"look"})
+		b.state.RecordLook(b.now-clock.Instant(age), b.listing, func() Witness { return b.witness })
 	case "wait":
 		b.wait(words[1], b.span(words[2]))
 	case "distance":
@@ -100,10 +97,6 @@ func (b *bench) wait(answer string, took time.Duration) {
 	b.now = b.now.Add(took)
 	var warning Warning
 	b.verdict, warning = b.state.Judge(b.now, wait, b.listing, func() Witness { return b.witness })
-	b.recordWarning(warning)
-}
-
-func (b *bench) recordWarning(warning Warning) {
 	if warning.GaveUp != nil {
 		b.warnings = append(b.warnings, "gave-up-"+list(warning.GaveUp))
 	}

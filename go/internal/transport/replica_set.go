@@ -52,7 +52,7 @@ func (n *node) takeDueLook(now clock.Instant) bool {
 	return n.replicas.rule.TakeDueLook(now)
 }
 
-// countReplicas gives the rule the reply to a look that was sent at sent.
+// countReplicas counts the replicas in the reply to a look that was sent at sent.
 func (n *node) countReplicas(sent clock.Instant, look *redis.Cmd) {
 	if !n.transport.CountsReplicas || hasFailedForNow(look) {
 		return
@@ -61,7 +61,8 @@ func (n *node) countReplicas(sent clock.Instant, look *redis.Cmd) {
 	s := &n.replicas
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	n.reportRule(s.rule.RecordLook(clock.Now(), sent, listing, n.witness))
+	s.rule.RecordLook(sent, listing, n.witness)
+	s.hasAny.Store(s.rule.Count() > 0)
 }
 
 // hasFailedForNow reports whether a look has met a transient error, which says nothing about the server.
@@ -140,17 +141,12 @@ func (n *node) applyRule(w openWait) replicas.Verdict {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	verdict, warning := s.rule.Judge(clock.Now(), w.Wait, listing, n.witness)
-	n.reportRule(warning)
-	return verdict
-}
-
-// reportRule publishes the rule's count, and logs its warning. The caller holds the mutex of the replicas.
-func (n *node) reportRule(warning replicas.Warning) {
-	n.replicas.hasAny.Store(n.replicas.rule.Count() > 0)
+	s.hasAny.Store(s.rule.Count() > 0)
 	if warning.GaveUp != nil || warning.HasNoWait || warning.IsSlow {
 		// Log from a new goroutine, since a log handler may block.
 		n.transport.tasks.Start(func() { n.warnOfReplicas(warning) })
 	}
+	return verdict
 }
 
 func (n *node) warnOfReplicas(warning replicas.Warning) {

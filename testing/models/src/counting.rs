@@ -13,8 +13,7 @@
 //!
 //! The promoted replica has each confirmed write ([`Kind::AcknowledgedButLost`]), unless the client
 //! has given it up, or has never seen it level with the primary. A replica that was working when a
-//! partition began, and at the client's last look, has no such excuse: the client must not give it
-//! up.
+//! partition began has no such excuse: the client must not give it up.
 //!
 //! # What is not modelled
 //!
@@ -49,10 +48,6 @@ pub struct CountingConfig {
     pub promotes_any: bool,
     /// How often a follower may fall silent, hang up or come back.
     pub changes: u8,
-    /// How often the client may look without a write, as it does while it waits for a lock.
-    pub looks: u8,
-    /// How often it may write.
-    pub writes: u8,
 }
 
 /// A rule that is simpler than the real one.
@@ -113,8 +108,6 @@ struct ModelFollower {
     offset: u8,
     link: ModelLink,
     standing: Standing,
-    /// Whether the latest look has shown it gone or silent.
-    is_missed: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -162,8 +155,7 @@ impl World for CountingModel {
     type Step = CountingStep;
 
     fn first(&self) -> CountingState {
-        let follower =
-            |link| ModelFollower { offset: 1, link, standing: Standing::Unseen, is_missed: false };
+        let follower = |link| ModelFollower { offset: 1, link, standing: Standing::Unseen };
         let tool = if self.config.has_tool { ModelLink::Up } else { ModelLink::Gone };
         CountingState {
             rule: Replicas::default(),
@@ -181,8 +173,8 @@ impl World for CountingModel {
     fn steps(&self, state: &CountingState, steps: &mut Vec<CountingStep>) {
         match state.writer {
             Writer::Idle => {
-                steps.extend((state.looks < self.config.looks).then_some(CountingStep::Look));
-                let may_write = state.looks > 0 && state.offset <= self.config.writes;
+                steps.extend((state.looks < MAX_LOOKS).then_some(CountingStep::Look));
+                let may_write = state.looks > 0 && state.offset <= MAX_WRITES;
                 steps.extend(may_write.then_some(CountingStep::Write));
                 let may_part = self.config.partition.is_some() && state.partitioned_at.is_none();
                 steps.extend(may_part.then_some(CountingStep::Partition));
@@ -205,9 +197,8 @@ impl World for CountingModel {
                 state.now = state.now + Duration::from_secs(1);
                 let witness = self.witness(state);
                 let reply = state.info();
-                let listing = Listing::read(&reply);
-                let warning = state.rule.record_look(state.now, state.now, &listing, || witness);
-                state.record_look(warning);
+                state.rule.record_look(state.now, &Listing::read(&reply), || witness);
+                state.record_seen();
             }
             CountingStep::Write => state.write(),
             CountingStep::WaitReturns => state.end_wait(Duration::ZERO),
@@ -240,7 +231,7 @@ impl CountingModel {
         index: usize,
         steps: &mut Vec<CountingStep>,
     ) {
-        let ModelFollower { offset, link, standing, .. } = state.followers[index];
+        let ModelFollower { offset, link, standing } = state.followers[index];
         if link == ModelLink::Up && offset < state.offset {
             steps.push(CountingStep::Replicate(index));
         }
@@ -273,9 +264,8 @@ impl CountingModel {
                 continue;
             }
             follower.link = ModelLink::SilentSince(state.now);
-            // One that has missed the last write or look was failing before, perhaps by its own fault.
-            let was_failing = state.confirmed < state.offset || follower.is_missed;
-            if follower.standing == Standing::Protected && !was_failing {
+            // One that has missed the last write was failing before, perhaps by its own fault.
+            if follower.standing == Standing::Protected && state.confirmed == state.offset {
                 follower.standing = Standing::CutOff;
             }
         }
@@ -302,7 +292,10 @@ impl CountingModel {
         let reply = state.info();
         let (verdict, warning) =
             state.rule.judge(state.now, wait, &Listing::read(&reply), || witness);
-        state.record_look(warning);
+        state.record_seen();
+        if let Some(Warning::GaveUp(names)) = warning {
+            names.iter().for_each(|name| state.record_given_up(&name.to_string()));
+        }
         let counted = state.rule.counted().len();
         let is_confirmed = match self.config.flaw {
             Some(CountingFlaw::TrustsNumber) => count >= counted,
@@ -370,22 +363,13 @@ impl CountingState {
         reply
     }
 
-    /// Extends the promise to the replicas that a look has just shown level with the primary, and
-    /// ends it for those that the client has given up.
-    fn record_look(&mut self, warning: Option<Warning>) {
+    /// Extends the promise to the replicas that a look has just shown level with the primary.
+    fn record_seen(&mut self) {
         for follower in &mut self.followers {
-            follower.is_missed = match follower.link {
-                ModelLink::Up => false,
-                ModelLink::SilentSince(since) => self.now.since(since).as_secs() >= 2,
-                ModelLink::Gone => true,
-            };
             let is_level = follower.link == ModelLink::Up && follower.offset == self.offset;
             if is_level && follower.standing == Standing::Unseen {
                 follower.standing = Standing::Protected;
             }
-        }
-        if let Some(Warning::GaveUp(names)) = warning {
-            names.iter().for_each(|name| self.record_given_up(&name.to_string()));
         }
     }
 
@@ -415,3 +399,9 @@ const TOOL: usize = 2;
 
 /// The timeout of `WAIT`. After two in a row, a replica may be given up.
 const TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Enough writes to give up a replica, and to write twice afterwards.
+const MAX_WRITES: u8 = 4;
+
+/// The looks that follow no `WAIT`: a new client's first, and a later one.
+const MAX_LOOKS: u8 = 2;

@@ -43,17 +43,8 @@ pub struct Replicas {
 #[derive(Clone, Debug, Hash)]
 struct Counted {
     name: Name,
-    /// When the first of the writes was sent that this replica has missed in a row, or
-    /// `unheard_since` if that is earlier.
+    /// When the first of the writes was sent that this replica has missed in a row.
     failing_since: Option<Timestamp>,
-    /// When the first of the looks was answered that have shown it gone or silent in a row.
-    unheard_since: Option<Timestamp>,
-}
-
-impl Counted {
-    const fn new(name: Name) -> Self {
-        Self { name, failing_since: None, unheard_since: None }
-    }
 }
 
 /// A replica, as its primary lists it. The default stands for one that the client has not seen.
@@ -143,40 +134,21 @@ impl Replicas {
         is_due
     }
 
-    /// Counts the new replicas in a look that was sent at `sent`, and gives up those that the looks
-    /// have missed for long enough.
-    ///
-    /// A client that waits for a lock has no write to confirm. If only missed writes counted, each
-    /// client in a queue would begin its own wait for a dead replica when it gets the lock.
+    /// Counts the new replicas in a look that was sent at `sent`.
     pub fn record_look(
         &mut self,
-        now: Timestamp,
-        sent: Timestamp,
-        listing: &Listing<'_>,
-        witness: impl Fn() -> Witness,
-    ) -> Option<Warning> {
-        if !self.learn_from_look(now, sent, listing, &witness) {
-            return None;
-        }
-        self.give_up_overdue(now, |it| it.unheard_since, listing, false, witness)
-    }
-
-    /// Records what a look shows. Returns whether it is the latest look, and shows a primary.
-    fn learn_from_look(
-        &mut self,
-        now: Timestamp,
         sent: Timestamp,
         listing: &Listing<'_>,
         witness: impl FnOnce() -> Witness,
-    ) -> bool {
+    ) {
         self.has_looked = true;
         // Looks overtake each other, and an old one may list a replica that has gone since.
         if self.last_look.is_some_and(|(at, _)| sent < at) {
-            return false;
+            return;
         }
         self.next_look = (listing.role != Role::Hidden).then(|| sent + LOOK_INTERVAL);
         if listing.role != Role::Primary || sent < self.pause_ends {
-            return false;
+            return;
         }
         let last_look = self.last_look.replace((sent, listing.offset));
         self.held_off.retain(|(_, until)| sent < *until);
@@ -191,21 +163,15 @@ impl Replicas {
         // While the client was not looking, a replica may have come, and left to be promoted.
         let counts_unseen = self.counted().any(|name| *name == Name::default());
         if gap > PATIENCE && !counts_unseen && witness().suspects_primary() {
-            self.counted.push(Counted::new(Name::default()));
+            self.counted.push(Counted { name: Name::default(), failing_since: None });
         }
-        for replica in &mut self.counted {
-            // After a gap, nothing shows that a replica has stayed away.
-            let since = replica.unheard_since.filter(|_| gap <= PATIENCE).unwrap_or(now);
-            replica.unheard_since = (!replica.name.is_heard_in(listing)).then_some(since);
-        }
-        true
     }
 
     fn count_new(&mut self, listing: &Listing<'_>) {
         for replica in listing.replicas().filter(|it| it.silence < LONGEST_ELECTION) {
             let is_held_off = self.held_off.iter().any(|(name, _)| name.is(replica));
             if !is_held_off && !self.counts(replica) {
-                self.counted.push(Counted::new(Name::of(replica)));
+                self.counted.push(Counted { name: Name::of(replica), failing_since: None });
             }
         }
     }
@@ -223,7 +189,7 @@ impl Replicas {
         listing: &Listing<'_>,
         witness: impl Fn() -> Witness,
     ) -> (Verdict, Option<Warning>) {
-        self.learn_from_look(now, wait.sent, listing, &witness);
+        self.record_look(wait.sent, listing, &witness);
         if listing.role == Role::Replica {
             return (Verdict::InDoubt, None);
         }
@@ -242,10 +208,10 @@ impl Replicas {
         let warning = if self.failing().next().is_none() {
             self.record_delay(took.saturating_sub(wait.round_trip))
         } else {
-            self.slow_in_a_row = 0;
-            self.give_up_overdue(now, |it| it.failing_since, listing, has_any_confirmed, witness)
+            self.give_up_overdue(now, listing, has_any_confirmed, witness)
         };
-        let verdict = match self.failing().map(|name| name.is_heard_in(listing)).min() {
+        let is_heard = |name: &Name| listing.replicas().any(|it| name.is(it) && it.is_heard());
+        let verdict = match self.failing().map(is_heard).min() {
             None => Verdict::Confirmed,
             Some(true) => Verdict::Lagging,
             Some(false) => Verdict::InDoubt,
@@ -276,27 +242,26 @@ impl Replicas {
         for replica in &mut self.counted {
             if confirmers.iter().any(|it| replica.name.is(it)) {
                 replica.failing_since = None;
-                replica.unheard_since = None;
                 has_any_confirmed = true;
             } else {
-                let since = replica.failing_since.filter(|_| continues).unwrap_or(sent);
-                replica.failing_since = Some(since.min(replica.unheard_since.unwrap_or(since)));
+                replica.failing_since = replica.failing_since.filter(|_| continues).or(Some(sent));
                 self.last_failure = now;
             }
         }
         has_any_confirmed
     }
 
-    /// Gives up the replicas whose `trouble` began long enough ago, if the fault is their own.
+    /// Gives up the replicas that have failed for long enough, if the fault is their own.
     fn give_up_overdue(
         &mut self,
         now: Timestamp,
-        trouble: fn(&Counted) -> Option<Timestamp>,
         listing: &Listing<'_>,
         has_any_confirmed: bool,
         witness: impl FnOnce() -> Witness,
     ) -> Option<Warning> {
-        let is_overdue = |it: &Counted| trouble(it).is_some_and(|at| now.since(at) >= PATIENCE);
+        self.slow_in_a_row = 0;
+        let is_overdue =
+            |it: &Counted| it.failing_since.is_some_and(|since| now.since(since) >= PATIENCE);
         // Replicas that are connected but all silent may have lost sight of the primary.
         let may_be_electing = !has_any_confirmed
             && !listing.replicas().any(Follower::is_heard)
@@ -333,10 +298,6 @@ impl Name {
 
     fn is(&self, follower: &Follower<'_>) -> bool {
         self.ip == follower.ip && self.port == follower.port && self.rank == follower.rank
-    }
-
-    fn is_heard_in(&self, listing: &Listing<'_>) -> bool {
-        listing.replicas().any(|it| self.is(it) && it.is_heard())
     }
 }
 

@@ -54,13 +54,7 @@ impl Bench {
             ["look"] => self.take(&["look", "0"]),
             ["look", age] => {
                 let sent = self.now.before(span(age));
-                let listing = Listing::read(&self.info);
-                let warning = self.replicas.record_look(self.now, sent, &listing, || self.witness);
-                self.record_warning(warning);
-            }
-            ["look-after", ms] => {
-                self.take(&["pass", ms]);
-                self.take(&["look"]);
+                self.replicas.record_look(sent, &Listing::read(&self.info), || self.witness);
             }
             ["wait", count, took] => self.wait(count.parse().ok(), span(took)),
             ["distance", ms] => self.round_trip = span(ms),
@@ -84,10 +78,6 @@ impl Bench {
         let listing = Listing::read(&self.info);
         let (verdict, warning) = self.replicas.judge(self.now, wait, &listing, || self.witness);
         self.verdict = Some(verdict);
-        self.record_warning(warning);
-    }
-
-    fn record_warning(&mut self, warning: Option<Warning>) {
         self.warnings.extend(warning.map(|warning| match warning {
             Warning::GaveUp(names) => format!("gave-up-{}", list(names.iter().map(word))),
             Warning::NoWait => "no-wait".to_owned(),

@@ -113,15 +113,14 @@ impl ReplicaSet {
         self.rule.borrow_mut().take_due_look(now)
     }
 
-    /// Gives the rule the reply to a look that was sent at `sent`.
-    pub(super) fn record_look(&self, now: Timestamp, sent: Timestamp, reply: &str) {
+    /// Counts the replicas in the reply to a look that was sent at `sent`.
+    pub(super) fn record_look(&self, sent: Timestamp, reply: &str) {
         if !self.is_counted() {
             return;
         }
         let witness = || self.surroundings.witness();
-        let warning = self.rule.borrow_mut().record_look(now, sent, &Listing::read(reply), witness);
+        self.rule.borrow_mut().record_look(sent, &Listing::read(reply), witness);
         self.report_replica();
-        self.warn(warning);
     }
 
     fn report_replica(&self) {
@@ -220,11 +219,6 @@ impl ReplicaSet {
         let (verdict, warning) =
             self.rule.borrow_mut().judge(now, wait, &Listing::read(reply), witness);
         self.report_replica();
-        self.warn(warning);
-        verdict
-    }
-
-    fn warn(&self, warning: Option<Warning>) {
         let warn = |kind, advice: &str| event::node_warning(&self.server.name, kind, advice);
         match warning {
             None => {}
@@ -235,6 +229,7 @@ impl ReplicaSet {
             Some(Warning::NoWait) => warn(NodeWarning::NoWait, NO_WAIT),
             Some(Warning::Slow) => warn(NodeWarning::SlowReplicas, SLOW),
         }
+        verdict
     }
 
     /// The error for a write that the counted replicas have not confirmed in time.

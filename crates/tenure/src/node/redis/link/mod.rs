@@ -627,7 +627,6 @@ impl<'a> OpenLink<'a> {
     /// itself. With RESP2, `check_listener` sends the heartbeat instead.
     pub(super) fn send_heartbeat(&mut self) {
         self.retry_refused();
-        self.look_with_heartbeat();
         if self.is_cluster() {
             self.check_subscriptions();
         } else {
