@@ -368,6 +368,125 @@ func TestAShortHandOverIsConfirmedAfterTheLastReplicaWasGivenUp(t *testing.T) {
 	})
 }
 
+func TestAllWaitingClientsGiveUpADeadReplicaTogether(t *testing.T) {
+	everywhere(t, func(w *world) {
+		holder, replica := w.withReplica()
+		w.pretendThatSentinelsHear(replica, new(atomic.Pointer[time.Time]))
+		guard := w.hold(holder.lock)
+		var waiters []<-chan outcome
+		for range 4 {
+			u := w.user()
+			u.set(replica.delayWait)
+			waiters = append(waiters, w.wait(w.Context(), u.lock))
+			time.Sleep(time.Millisecond)
+		}
+		replica.fail("gone")
+		began := time.Now()
+
+		for _, waiter := range waiters {
+			w.ok(guard.Release(w.Context()))
+			guard = w.granted(waiter, 5*time.Second)
+			took := time.Since(began)
+			w.check(took >= 3*time.Second && took < 5500*time.Millisecond, "a waiter has its lock after %v", took)
+		}
+	})
+}
+
+// missReplicaWhileWaiting returns a user who holds one lock, and whose wait for another has seen the replica stay away.
+func (w *world) missReplicaWhileWaiting() (user, *Guard) {
+	u, replica := w.withReplica()
+	awaited := w.key + ":awaited"
+	w.hold(w.user().Lock(awaited, Options{TTL: time.Hour}))
+	guard := w.hold(u.Lock(w.key, Options{TTL: time.Hour}))
+	w.wait(w.Context(), u.Lock(awaited, Options{TTL: ttl}))
+	replica.fail("gone")
+	time.Sleep(10 * time.Second)
+	return u, guard
+}
+
+func TestAWaiterFollowsItsAddressBeforeItGivesUpAReplica(t *testing.T) {
+	for name, write := range map[string]func(*world, *Guard) error{
+		"extend": func(w *world, guard *Guard) error { return guard.Extend(w.Context(), time.Hour) },
+		"commit": (*world).sell,
+	} {
+		t.Run(name, func(t *testing.T) {
+			onOneServer(t, func(w *world) {
+				u, guard := w.missReplicaWhileWaiting()
+				var dialsAtWaits []int
+				u.set(func(c command) verdict {
+					if c[0] == "wait" {
+						dialsAtWaits = append(dialsAtWaits, u.countDials())
+					}
+					return pass
+				})
+				began := time.Now()
+
+				w.ok(write(w, guard))
+
+				w.check(time.Since(began) < 100*time.Millisecond, "the write has taken %v", time.Since(began))
+w.check(len(dialsAtWaits) > 1, "it has not repeated the write")
+				w.check(dialsAtWaits[len(dialsAtWaits)-1] > dialsAtWaits[0], "it has not reconnected")
+				awaitIdle()
+				w.mentions(w.logged(), "writes go on without a replica")
+			})
+		})
+	}
+}
+
+// The older connection may lead to a former primary.
+func TestAWriteOnAnOlderConnectionIsRepeatedAfterItsReplicaWasGivenUp(t *testing.T) {
+	// A first attempt has a WAIT behind it, and a poll has none.
+	for name, timelyAttempts := range map[string]int64{"first attempt": 0, "poll": 3} {
+		t.Run(name, func(t *testing.T) {
+			onOneServer(t, func(w *world) {
+				u, guard := w.missReplicaWhileWaiting()
+				key := w.key + ":late"
+				w.ok(w.admin.Set(w.Context(), key, "another library's", time.Hour).Err())
+				var attempts atomic.Int64
+				isDelayed := make(chan struct{})
+				u.set(func(c command) verdict {
+					if c.calls(wire.AcquireScript) && c[3] == key && attempts.Add(1) == timelyAttempts+1 {
+						close(isDelayed)
+						time.Sleep(200 * time.Millisecond)
+					}
+					return pass
+				})
+				late := w.wait(w.Context(), u.Lock(key, Options{TTL: ttl}))
+				<-isDelayed
+				w.ok(w.admin.Del(w.Context(), key).Err())
+				w.ok(guard.Extend(w.Context(), time.Hour))
+				w.check(!u.lock.needsReplicas(), "the replica still counts")
+
+				w.granted(late, time.Second)
+
+				w.check(attempts.Load() > timelyAttempts+1, "the late grant was believed")
+			})
+		})
+	}
+}
+
+func TestAWaiterLooksOnceASecondOnlyAtAPrimaryWithAReplica(t *testing.T) {
+	// A waiter behind the first polls about every 4 s, and a poll may take a look along.
+	const polls = 20
+	for hasReplica, most := range map[bool]int{false: polls, true: 60 + polls} {
+		onOneServer(t, func(w *world) {
+			u := w.user()
+			if hasReplica {
+				u, _ = w.withReplica()
+			}
+			w.hold(w.user().Lock(w.key, Options{TTL: time.Hour}))
+			w.wait(w.Context(), w.user().lock)
+			time.Sleep(time.Millisecond)
+			w.wait(w.Context(), u.lock)
+			before := u.countNamed("info")
+			time.Sleep(time.Minute)
+			looks := u.countNamed("info") - before
+			w.check(looks <= most, "there were %d looks", looks)
+			w.check(!strings.Contains(w.logged(), "replica"), "it has logged %s", w.logged())
+		})
+	}
+}
+
 func TestAWaitThatDoesNotWorkIsLeftOutForAMinuteWithOneWarning(t *testing.T) {
 	for _, reply := range []any{"0", wire.Refusal("ERR forbid command")} {
 		everywhere(t, func(w *world) {

@@ -5,6 +5,10 @@
 // replicas have it. It gives up a replica that keeps failing by its own fault. So a confirmed write is lost only if a
 // replica that was given up, or never seen, is promoted.
 //
+// A client that waits for a lock has no write to confirm, so its looks can show that a replica keeps failing. Otherwise
+// each client in a queue would begin its own wait for a dead replica with its grant. But only a missed write gives a
+// replica up, since the client may have to reconnect first.
+//
 // Rust has the same rule, and both clients run the cases in testing/replicas.
 package replicas
 
@@ -45,9 +49,32 @@ type counted struct {
 	// it has missed in a row.
 	hasMissed    bool
 	failingSince clock.Instant
+	// unheardSince is when the first of the looks was answered that have shown it gone or silent in a row, or zero.
+	unheardSince clock.Instant
+	// isAbsent says that the looks have shown enough to give it up, so that no WAIT asks for it.
+	isAbsent bool
 }
 
 func (c counted) isFailing() bool { return c.hasMissed }
+
+// isOverdue reports whether the replica has failed for long enough to be given up after this WAIT.
+func (c counted) isOverdue(now clock.Instant, wait Wait) bool {
+	if !c.isFailing() {
+		return false
+	}
+	// Looks cause no reconnection, so they may come from a primary that has been replaced. They count only once a
+	// missed write has made the client follow the address, and up to then.
+	followed := now
+	if wait.IsAtSingleAddress {
+		followed = wait.Connected
+	}
+	return now >= c.failingSince.Add(patience) || followed >= c.failingSince && c.wasLongUnheard(followed)
+}
+
+// wasLongUnheard reports whether the looks had missed the replica for long enough by this time.
+func (c counted) wasLongUnheard(at clock.Instant) bool {
+	return c.unheardSince != 0 && at >= c.unheardSince.Add(patience)
+}
 
 // Wait is a WAIT behind some writes, with its answer.
 type Wait struct {
@@ -55,6 +82,10 @@ type Wait struct {
 	Asked   int
 	Timeout time.Duration
 	Sent    clock.Instant
+	// IsAtSingleAddress says that neither sentinels nor a cluster say where the primary is. Connected is then when the
+	// client last followed the address, by opening new connections.
+	IsAtSingleAddress bool
+	Connected         clock.Instant
 	// RoundTrip is the time to the primary and back, which is no delay of its replicas.
 	RoundTrip time.Duration
 	// Count is the server's answer, unless IsRefused is set.
@@ -89,7 +120,15 @@ type Warning struct {
 func (s *State) Count() int { return len(s.counted) }
 
 // ToAskFor returns the number for the next WAIT.
-func (s *State) ToAskFor() int { return len(s.counted) + s.rivals }
+func (s *State) ToAskFor() int {
+	asked := s.rivals
+	for _, replica := range s.counted {
+		if !replica.isAbsent {
+			asked++
+		}
+	}
+	return asked
+}
 
 // TakeDueLook reports whether the next request must take a look along, and if so, plans the one after it.
 func (s *State) TakeDueLook(now clock.Instant) bool {
@@ -100,8 +139,8 @@ func (s *State) TakeDueLook(now clock.Instant) bool {
 	return isDue
 }
 
-// RecordLook counts the new replicas in a look that was sent at sent.
-func (s *State) RecordLook(sent clock.Instant, listing wire.Listing, witness func() Witness) {
+// RecordLook counts the new replicas in a look that was sent at sent, and notes those that it misses.
+func (s *State) RecordLook(now, sent clock.Instant, listing wire.Listing, witness func() Witness) {
 	// Looks overtake each other, and an old one may list a replica that has gone since.
 	if sent < s.lookedAt {
 		return
@@ -129,6 +168,17 @@ func (s *State) RecordLook(sent clock.Instant, listing wire.Listing, witness fun
 	if (isNew || gap > patience) && !s.counts(Name{}) && witness().suspectsPrimary() {
 		s.counted = append(s.counted, counted{})
 	}
+	for i := range s.counted {
+		replica := &s.counted[i]
+		switch {
+		case isHeardIn(listing, replica.name):
+			replica.unheardSince = 0
+		// After a gap, nothing shows that a replica has stayed away.
+		case replica.unheardSince == 0 || gap > patience:
+			replica.unheardSince = now
+		}
+		replica.isAbsent = replica.wasLongUnheard(now) && witness().blamesReplicas(mayBeElecting(listing))
+	}
 }
 
 func (s *State) countNew(listing wire.Listing) {
@@ -147,7 +197,7 @@ func (s *State) counts(name Name) bool {
 // Judge judges a WAIT by the look that has followed it on its connection. The WAIT must follow a write, since any other
 // succeeds without a replica.
 func (s *State) Judge(now clock.Instant, wait Wait, listing wire.Listing, witness func() Witness) (Verdict, Warning) {
-	s.RecordLook(wait.Sent, listing, witness)
+	s.RecordLook(now, wait.Sent, listing, witness)
 	if listing.IsShown && !listing.IsPrimary {
 		return InDoubt, Warning{}
 	}
@@ -163,7 +213,7 @@ func (s *State) Judge(now clock.Instant, wait Wait, listing wire.Listing, witnes
 	hasAnyConfirmed := s.recordConfirmers(now, wait.Sent, confirmers)
 	var warning Warning
 	if slices.ContainsFunc(s.counted, counted.isFailing) {
-		warning = s.giveUpOverdue(now, listing, hasAnyConfirmed, witness)
+		warning = s.giveUpOverdue(now, wait, listing, hasAnyConfirmed, witness)
 	} else {
 		warning = s.recordDelay(took - wait.RoundTrip)
 	}
@@ -198,7 +248,7 @@ func (s *State) recordConfirmers(now, sent clock.Instant, confirmers []wire.Foll
 	for i := range s.counted {
 		replica := &s.counted[i]
 		if _, hasConfirmed := find(confirmers, replica.name); hasConfirmed {
-			replica.hasMissed = false
+			*replica = counted{name: replica.name}
 			hasAnyConfirmed = true
 			continue
 		}
@@ -212,13 +262,12 @@ func (s *State) recordConfirmers(now, sent clock.Instant, confirmers []wire.Foll
 }
 
 // giveUpOverdue gives up the replicas that have failed for long enough, if the fault is their own.
-func (s *State) giveUpOverdue(now clock.Instant, listing wire.Listing, hasAnyConfirmed bool, witness func() Witness) Warning {
+func (s *State) giveUpOverdue(
+	now clock.Instant, wait Wait, listing wire.Listing, hasAnyConfirmed bool, witness func() Witness,
+) Warning {
 	s.slowInARow = 0
-	isOverdue := func(c counted) bool { return c.isFailing() && now >= c.failingSince.Add(patience) }
-	// Replicas that are connected but all silent may have lost sight of the primary.
-	followers := listing.Followers
-	mayBeElecting := !hasAnyConfirmed && !slices.ContainsFunc(followers, isHeardReplica) && slices.ContainsFunc(followers, mayBePromoted)
-	if !slices.ContainsFunc(s.counted, isOverdue) || !witness().blamesReplicas(mayBeElecting) {
+	isOverdue := func(c counted) bool { return c.isOverdue(now, wait) }
+	if !slices.ContainsFunc(s.counted, isOverdue) || !witness().blamesReplicas(!hasAnyConfirmed && mayBeElecting(listing)) {
 		return Warning{}
 	}
 	if s.heldOff == nil {
@@ -230,7 +279,7 @@ func (s *State) giveUpOverdue(now clock.Instant, listing wire.Listing, hasAnyCon
 			continue
 		}
 		warning.GaveUp = append(warning.GaveUp, replica.name)
-		if _, isListed := find(followers, replica.name); isListed {
+		if _, isListed := find(listing.Followers, replica.name); isListed {
 			s.heldOff[replica.name] = now.Add(pause)
 		}
 	}
@@ -244,7 +293,7 @@ func (s *State) verdict(listing wire.Listing) Verdict {
 		if !replica.isFailing() {
 			continue
 		}
-		if follower, isListed := find(listing.Followers, replica.name); !isListed || !isHeardReplica(follower) {
+		if !isHeardIn(listing, replica.name) {
 			return InDoubt
 		}
 		verdict = Lagging
@@ -278,6 +327,16 @@ func find(followers []wire.Follower, name Name) (wire.Follower, bool) {
 		}
 	}
 	return wire.Follower{}, false
+}
+
+func isHeardIn(listing wire.Listing, name Name) bool {
+	follower, isListed := find(listing.Followers, name)
+	return isListed && isHeardReplica(follower)
+}
+
+// mayBeElecting reports whether replicas are connected but all silent, so that they may have lost sight of the primary.
+func mayBeElecting(listing wire.Listing) bool {
+	return !slices.ContainsFunc(listing.Followers, isHeardReplica) && slices.ContainsFunc(listing.Followers, mayBePromoted)
 }
 
 // isHeardReplica reports whether a follower is a replica that still acknowledges, and so is neither cut off nor

@@ -49,6 +49,7 @@ type bench struct {
 	listing   wire.Listing
 	witness   Witness
 	roundTrip time.Duration
+	connected clock.Instant
 	verdict   Verdict
 	warnings  []string
 }
@@ -71,7 +72,12 @@ func (b *bench) take(words []string) {
 		b.witness = Witness{HaveReplicasFailed: true}
 	case "look":
 		age := b.span(append(words, "0")[1])
-		b.state.RecordLook(b.now-clock.Instant(age), b.listing, func() Witness { return b.witness })
+		b.state.RecordLook(b.now, b.now-clock.Instant(age), b.listing, func() Witness { return b.witness })
+	case "look-after":
+		b.take([]string{"pass", words[1]})
+		b.take([]string{"look"})
+	case "connect":
+		b.connected = b.now
 	case "wait":
 		b.wait(words[1], b.span(words[2]))
 	case "distance":
@@ -94,6 +100,8 @@ func (b *bench) take(words []string) {
 func (b *bench) wait(answer string, took time.Duration) {
 	count, err := strconv.Atoi(answer)
 	wait := Wait{Asked: b.state.ToAskFor(), Timeout: time.Second, Sent: b.now, RoundTrip: b.roundTrip, Count: count, IsRefused: err != nil}
+	wait.IsAtSingleAddress = b.connected != 0
+	wait.Connected = b.connected
 	b.now = b.now.Add(took)
 	var warning Warning
 	b.verdict, warning = b.state.Judge(b.now, wait, b.listing, func() Witness { return b.witness })

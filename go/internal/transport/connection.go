@@ -45,7 +45,7 @@ func (l link) roundTrip(ctx context.Context, commands ...*redis.Cmd) error {
 type connection struct {
 	link
 	node       *node
-	generation int
+	generation generation
 
 	isOpen  bool
 	lastUse time.Time

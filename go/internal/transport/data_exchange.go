@@ -61,7 +61,7 @@ func (e *dataExchange) send(ctx context.Context, script *redis.Cmd) error {
 	if !e.sendsWait {
 		return e.roundTrip(ctx, script)
 	}
-	wait := e.node.newWait(ctx, commitWait)
+	wait := e.newWait(ctx, commitWait)
 	err := e.roundTrip(ctx, wait.appendTo(append(make([]*redis.Cmd, 0, 3), script))...)
 	e.isReplicated = err == nil && script.Err() == nil && e.judge(wait) == nil
 	e.hasWaitFailed = wait.command.Err() != nil

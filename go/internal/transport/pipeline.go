@@ -199,7 +199,7 @@ func (p pipeline) exchange(ctx context.Context, calls []*call) {
 	var wait openWait
 	if limit := p.replicaLimit(); limit > 0 && !p.omitsWait {
 		// Append WAIT to this pipeline, since it covers only the earlier writes of its own connection.
-		wait = p.node.newWait(ctx, limit)
+		wait = p.newWait(ctx, limit)
 		commands = wait.appendTo(commands)
 	}
 	var hello *redis.Cmd
@@ -239,7 +239,7 @@ func (p pipeline) exchange(ctx context.Context, calls []*call) {
 // replicaLimit returns the timeout of the pipeline's WAIT, or zero if it waits for no replica. It is half of the
 // shortest time limit, which leaves time to report too few replicas.
 func (p pipeline) replicaLimit() time.Duration {
-	if !p.node.mustConfirm() || p.lane == releases {
+	if !p.node.mustConfirm() && !p.predatesGivingUp() || p.lane == releases {
 		return 0
 	}
 	return max(time.Millisecond, p.shortest/2)

@@ -27,6 +27,8 @@ type replicaSet struct {
 	hasAny atomic.Bool
 	// isFailing says that the latest WAIT has confirmed nothing.
 	isFailing atomic.Bool
+	// gaveUpIn is the number of the generation whose connection last gave up a replica.
+	gaveUpIn atomic.Int64
 
 	// The directory's mutex may be locked under mu.
 	mu   sync.Mutex
@@ -35,6 +37,12 @@ type replicaSet struct {
 
 // mustConfirm reports whether any replica must confirm a write at this primary now.
 func (n *node) mustConfirm() bool { return n.transport.Replicas > 0 || n.replicas.hasAny.Load() }
+
+// predatesGivingUp reports whether a replica was given up on a connection of a later generation. This one may then lead
+// to a former primary, at which that replica's confirmation is still needed.
+func (c *connection) predatesGivingUp() bool {
+	return c.generation.number < c.node.replicas.gaveUpIn.Load()
+}
 
 // NeedsReplicas reports whether replicas must confirm the writes to this key now.
 func (t *Transport) NeedsReplicas(key string) bool {
@@ -52,7 +60,7 @@ func (n *node) takeDueLook(now clock.Instant) bool {
 	return n.replicas.rule.TakeDueLook(now)
 }
 
-// countReplicas counts the replicas in the reply to a look that was sent at sent.
+// countReplicas gives the rule the reply to a look that was sent at sent.
 func (n *node) countReplicas(sent clock.Instant, look *redis.Cmd) {
 	if !n.transport.CountsReplicas || hasFailedForNow(look) {
 		return
@@ -61,7 +69,7 @@ func (n *node) countReplicas(sent clock.Instant, look *redis.Cmd) {
 	s := &n.replicas
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.rule.RecordLook(sent, listing, n.witness)
+	s.rule.RecordLook(clock.Now(), sent, listing, n.witness)
 	s.hasAny.Store(s.rule.Count() > 0)
 }
 
@@ -86,7 +94,8 @@ type openWait struct {
 	command, look *redis.Cmd
 }
 
-func (n *node) newWait(ctx context.Context, timeout time.Duration) openWait {
+func (c *connection) newWait(ctx context.Context, timeout time.Duration) openWait {
+	n := c.node
 	w := openWait{Wait: replicas.Wait{Asked: n.transport.Replicas, Timeout: timeout}}
 	if n.transport.CountsReplicas {
 		n.replicas.mu.Lock()
@@ -94,6 +103,8 @@ func (n *node) newWait(ctx context.Context, timeout time.Duration) openWait {
 		n.replicas.mu.Unlock()
 		w.look = newLookAtReplicas(ctx)
 		w.Sent = clock.Now()
+		w.IsAtSingleAddress = n.transport.directory.only != nil
+		w.Connected = c.generation.began
 	}
 	w.command = redis.NewCmd(ctx, "wait", w.Asked, timeout.Milliseconds())
 	return w
@@ -126,7 +137,7 @@ func (c *connection) judge(w openWait) error {
 	w.RoundTrip = c.openingTime
 	verdict := replicas.Lagging
 	if !hasFailedForNow(w.look) {
-		verdict = n.applyRule(w)
+		verdict = c.applyRule(w)
 	}
 	n.replicas.isFailing.Store(verdict != replicas.Confirmed)
 	if verdict == replicas.Confirmed {
@@ -135,12 +146,19 @@ func (c *connection) judge(w openWait) error {
 	return &unconfirmed{address: n.address, count: count, asked: w.Asked, isInDoubt: verdict == replicas.InDoubt}
 }
 
-func (n *node) applyRule(w openWait) replicas.Verdict {
+func (c *connection) applyRule(w openWait) replicas.Verdict {
+	n := c.node
 	listing := wire.ReadListing(w.look.Val())
 	s := &n.replicas
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if c.predatesGivingUp() {
+		return replicas.InDoubt
+	}
 	verdict, warning := s.rule.Judge(clock.Now(), w.Wait, listing, n.witness)
+	if warning.GaveUp != nil {
+		s.gaveUpIn.Store(c.generation.number)
+	}
 	s.hasAny.Store(s.rule.Count() > 0)
 	if warning.GaveUp != nil || warning.HasNoWait || warning.IsSlow {
 		// Log from a new goroutine, since a log handler may block.

@@ -7,19 +7,21 @@
 //! amount. One may be absent at first. A follower falls silent, hangs up, and comes back. A client
 //! looks at the primary, and writes. Its `WAIT` returns or times out, and further acknowledgements
 //! may arrive before the look behind it. A partition cuts the primary off from the sentinels and
-//! from some replicas, while the client still reaches it. At any time, a replica is promoted.
+//! from some replicas, while the client still reaches it. Or the primary's address moves to a replica,
+//! while the client's connection stays where it is. At any time, a replica is promoted.
 //!
 //! # What must hold
 //!
 //! The promoted replica has each confirmed write ([`Kind::AcknowledgedButLost`]), unless the client
 //! has given it up, or has never seen it level with the primary. A replica that was working when a
-//! partition began has no such excuse: the client must not give it up.
+//! partition began, and at the client's last look, has no such excuse: the client must not give it
+//! up.
 //!
 //! # What is not modelled
 //!
 //! A replica that loses its data, or hangs up between a `WAIT` and the look behind it, which a
 //! server runs in one turn. Silence of 40 s, and the minute after which a replica counts again.
-//! Which server a write reaches, which `confirmation.rs` has.
+//! What a client does once it has reconnected to a new primary, which `confirmation.rs` has.
 
 use std::{fmt::Write as _, time::Duration};
 
@@ -48,6 +50,10 @@ pub struct CountingConfig {
     pub promotes_any: bool,
     /// How often a follower may fall silent, hang up or come back.
     pub changes: u8,
+    /// How often the client may look without a write, as it does while it waits for a lock.
+    pub looks: u8,
+    /// How often it may write.
+    pub writes: u8,
 }
 
 /// A rule that is simpler than the real one.
@@ -63,6 +69,8 @@ pub enum CountingFlaw {
     OneReplica,
     /// The client does not ask the sentinels.
     IgnoresSentinels,
+    /// Looks count in full, although the client has not followed the address since.
+    TrustsOldConnection,
 }
 
 /// What a partition does to the links of the replicas.
@@ -75,6 +83,8 @@ pub enum Partition {
     Reset,
     /// The second replica stays on the primary's side.
     WithReplica,
+    /// The links are reset, and a new connection to the address would lead to a new primary.
+    AddressMoves,
 }
 
 /// Searches all states breadth first, so a violation is found with the fewest steps.
@@ -98,6 +108,8 @@ struct CountingState {
     /// The two replicas, and then the tool.
     followers: [ModelFollower; 3],
     writer: Writer,
+    /// When the client opened its connection.
+    connected: Timestamp,
     partitioned_at: Option<Timestamp>,
     looks: u8,
     changes: u8,
@@ -108,6 +120,8 @@ struct ModelFollower {
     offset: u8,
     link: ModelLink,
     standing: Standing,
+    /// Whether the latest look has shown it gone or silent.
+    is_missed: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -131,8 +145,17 @@ enum Standing {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Writer {
     Idle,
-    Waiting { asked: usize, sent: Timestamp },
-    Answered { asked: usize, sent: Timestamp, count: usize },
+    Waiting {
+        asked: usize,
+        sent: Timestamp,
+    },
+    Answered {
+        asked: usize,
+        sent: Timestamp,
+        count: usize,
+    },
+    /// The client has reconnected, and so left this primary.
+    Moved,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -155,7 +178,8 @@ impl World for CountingModel {
     type Step = CountingStep;
 
     fn first(&self) -> CountingState {
-        let follower = |link| ModelFollower { offset: 1, link, standing: Standing::Unseen };
+        let follower =
+            |link| ModelFollower { offset: 1, link, standing: Standing::Unseen, is_missed: false };
         let tool = if self.config.has_tool { ModelLink::Up } else { ModelLink::Gone };
         CountingState {
             rule: Replicas::default(),
@@ -164,6 +188,7 @@ impl World for CountingModel {
             confirmed: 0,
             followers: [ModelLink::Up, ModelLink::Up, tool].map(follower),
             writer: Writer::Idle,
+            connected: Timestamp::default(),
             partitioned_at: None,
             looks: 0,
             changes: 0,
@@ -173,8 +198,8 @@ impl World for CountingModel {
     fn steps(&self, state: &CountingState, steps: &mut Vec<CountingStep>) {
         match state.writer {
             Writer::Idle => {
-                steps.extend((state.looks < MAX_LOOKS).then_some(CountingStep::Look));
-                let may_write = state.looks > 0 && state.offset <= MAX_WRITES;
+                steps.extend((state.looks < self.config.looks).then_some(CountingStep::Look));
+                let may_write = state.looks > 0 && state.offset <= self.config.writes;
                 steps.extend(may_write.then_some(CountingStep::Write));
                 let may_part = self.config.partition.is_some() && state.partitioned_at.is_none();
                 steps.extend(may_part.then_some(CountingStep::Partition));
@@ -184,6 +209,7 @@ impl World for CountingModel {
             }
             Writer::Waiting { .. } => steps.push(CountingStep::WaitTimesOut),
             Writer::Answered { .. } => steps.push(CountingStep::Judge),
+            Writer::Moved => {}
         }
         for index in 0..if self.config.has_tool { 3 } else { 2 } {
             self.steps_of_follower(state, index, steps);
@@ -197,8 +223,9 @@ impl World for CountingModel {
                 state.now = state.now + Duration::from_secs(1);
                 let witness = self.witness(state);
                 let reply = state.info();
-                state.rule.record_look(state.now, &Listing::read(&reply), || witness);
-                state.record_seen();
+                let listing = Listing::read(&reply);
+                state.rule.record_look(state.now, state.now, &listing, || witness);
+                state.record_look();
             }
             CountingStep::Write => state.write(),
             CountingStep::WaitReturns => state.end_wait(Duration::ZERO),
@@ -231,7 +258,7 @@ impl CountingModel {
         index: usize,
         steps: &mut Vec<CountingStep>,
     ) {
-        let ModelFollower { offset, link, standing } = state.followers[index];
+        let ModelFollower { offset, link, standing, .. } = state.followers[index];
         if link == ModelLink::Up && offset < state.offset {
             steps.push(CountingStep::Replicate(index));
         }
@@ -259,16 +286,23 @@ impl CountingModel {
     fn partition(&self, state: &mut CountingState) {
         state.partitioned_at = Some(state.now);
         let cut = if self.config.partition == Some(Partition::WithReplica) { 1 } else { 2 };
+        let link =
+            if self.moves_address() { ModelLink::Gone } else { ModelLink::SilentSince(state.now) };
         for follower in &mut state.followers[..cut] {
             if follower.link != ModelLink::Up {
                 continue;
             }
-            follower.link = ModelLink::SilentSince(state.now);
-            // One that has missed the last write was failing before, perhaps by its own fault.
-            if follower.standing == Standing::Protected && state.confirmed == state.offset {
+            follower.link = link;
+            // One that has missed the last write or look was failing before, perhaps by its own fault.
+            let was_failing = state.confirmed < state.offset || follower.is_missed;
+            if follower.standing == Standing::Protected && !was_failing {
                 follower.standing = Standing::CutOff;
             }
         }
+    }
+
+    fn moves_address(&self) -> bool {
+        self.config.partition == Some(Partition::AddressMoves)
     }
 
     fn witness(&self, state: &CountingState) -> Witness {
@@ -286,15 +320,29 @@ impl CountingModel {
     fn judge(&self, state: &mut CountingState) {
         let Writer::Answered { asked, sent, count } = state.writer else { return };
         state.writer = Writer::Idle;
-        let wait =
-            Wait { asked, timeout: TIMEOUT, sent, round_trip: Duration::ZERO, count: Some(count) };
+        let heeds_connection = !self.config.has_sentinels
+            && self.config.flaw != Some(CountingFlaw::TrustsOldConnection);
+        let wait = Wait {
+            asked,
+            timeout: TIMEOUT,
+            sent,
+            connected: heeds_connection.then_some(state.connected),
+            round_trip: Duration::ZERO,
+            count: Some(count),
+        };
         let witness = self.witness(state);
         let reply = state.info();
         let (verdict, warning) =
             state.rule.judge(state.now, wait, &Listing::read(&reply), || witness);
-        state.record_seen();
+        state.record_look();
         if let Some(Warning::GaveUp(names)) = warning {
             names.iter().for_each(|name| state.record_given_up(&name.to_string()));
+        }
+        if verdict == Verdict::InDoubt && !self.config.has_sentinels {
+            state.connected = state.now;
+            if self.moves_address() && state.partitioned_at.is_some() {
+                state.writer = Writer::Moved;
+            }
         }
         let counted = state.rule.counted().len();
         let is_confirmed = match self.config.flaw {
@@ -303,7 +351,9 @@ impl CountingModel {
                 count >= counted + usize::from(state.is_tool_leading())
             }
             Some(CountingFlaw::OneReplica) => count >= counted.min(1),
-            Some(CountingFlaw::IgnoresSentinels) | None => verdict == Verdict::Confirmed,
+            Some(CountingFlaw::IgnoresSentinels | CountingFlaw::TrustsOldConnection) | None => {
+                verdict == Verdict::Confirmed
+            }
         };
         if is_confirmed {
             state.confirmed = state.offset;
@@ -363,9 +413,15 @@ impl CountingState {
         reply
     }
 
-    /// Extends the promise to the replicas that a look has just shown level with the primary.
-    fn record_seen(&mut self) {
+    /// Extends the promise to the replicas that a look has just shown level with the primary, and
+    /// notes those that it has missed.
+    fn record_look(&mut self) {
         for follower in &mut self.followers {
+            follower.is_missed = match follower.link {
+                ModelLink::Up => false,
+                ModelLink::SilentSince(since) => self.now.since(since).as_secs() >= 2,
+                ModelLink::Gone => true,
+            };
             let is_level = follower.link == ModelLink::Up && follower.offset == self.offset;
             if is_level && follower.standing == Standing::Unseen {
                 follower.standing = Standing::Protected;
@@ -399,9 +455,3 @@ const TOOL: usize = 2;
 
 /// The timeout of `WAIT`. After two in a row, a replica may be given up.
 const TIMEOUT: Duration = Duration::from_secs(2);
-
-/// Enough writes to give up a replica, and to write twice afterwards.
-const MAX_WRITES: u8 = 4;
-
-/// The looks that follow no `WAIT`: a new client's first, and a later one.
-const MAX_LOOKS: u8 = 2;

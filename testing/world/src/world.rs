@@ -177,7 +177,7 @@ impl World {
     /// What the clients have logged so far.
     #[must_use]
     pub fn logs(&self) -> Vec<Logged> {
-        self.state.logs()
+        self.state.logs.borrow().clone().unwrap_or_default()
     }
 
     /// Adds a line to the story.
@@ -193,10 +193,6 @@ impl WorldState {
         let process = Rc::new(Process::new(host));
         processes.push(Rc::clone(&process));
         process
-    }
-
-    pub(crate) fn logs(&self) -> Vec<Logged> {
-        self.logs.borrow().clone().unwrap_or_default()
     }
 
     /// The process in which the scenario's own tasks run.

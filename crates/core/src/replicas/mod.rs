@@ -5,6 +5,10 @@
 //! fault. So a confirmed write is lost only if a replica that was given up, or never seen, is
 //! promoted.
 //!
+//! A client that waits for a lock has no write to confirm, so its looks can show that a replica keeps
+//! failing. Otherwise each client in a queue would begin its own wait for a dead replica with its
+//! grant. But only a missed write gives a replica up, since the client may have to reconnect first.
+//!
 //! `testing/models/src/counting.rs` searches this code for lost writes. Go has the same rule, and
 //! both clients run the cases in `testing/replicas`.
 
@@ -45,6 +49,31 @@ struct Counted {
     name: Name,
     /// When the first of the writes was sent that this replica has missed in a row.
     failing_since: Option<Timestamp>,
+    /// When the first of the looks was answered that have shown it gone or silent in a row.
+    unheard_since: Option<Timestamp>,
+    /// Whether the looks have shown enough to give it up, so that no `WAIT` asks for it.
+    is_absent: bool,
+}
+
+impl Counted {
+    const fn new(name: Name) -> Self {
+        Self { name, failing_since: None, unheard_since: None, is_absent: false }
+    }
+
+    /// Whether it has failed for long enough to be given up. [`Wait`] describes `connected`.
+    fn is_overdue(&self, now: Timestamp, connected: Option<Timestamp>) -> bool {
+        let Some(failing_since) = self.failing_since else { return false };
+        // Looks cause no reconnection, so they may come from a primary that has been replaced. They
+        // count only once a missed write has made the client follow the address, and up to then.
+        let followed = connected.unwrap_or(now);
+        now.since(failing_since) >= PATIENCE
+            || followed >= failing_since && self.was_long_unheard(followed)
+    }
+
+    /// Whether the looks had missed it for long enough by this time.
+    fn was_long_unheard(&self, at: Timestamp) -> bool {
+        self.unheard_since.is_some_and(|since| at.since(since) >= PATIENCE)
+    }
 }
 
 /// A replica, as its primary lists it. The default stands for one that the client has not seen.
@@ -65,6 +94,9 @@ pub struct Wait {
     pub timeout: Duration,
     /// When the writes were sent.
     pub sent: Timestamp,
+    /// When the client last followed a single address, by opening new connections. `None` if
+    /// sentinels or a cluster say where the primary is.
+    pub connected: Option<Timestamp>,
     /// The time to the primary and back, which is no delay of its replicas.
     pub round_trip: Duration,
     /// The server's answer; `None` for an error reply.
@@ -121,8 +153,8 @@ impl Replicas {
 
     /// The number for the next `WAIT`.
     #[must_use]
-    pub const fn to_ask_for(&self) -> usize {
-        self.counted.len() + self.rivals
+    pub fn to_ask_for(&self) -> usize {
+        self.counted.iter().filter(|replica| !replica.is_absent).count() + self.rivals
     }
 
     /// Returns whether the next request must take a look along, and if so, plans the one after it.
@@ -134,12 +166,13 @@ impl Replicas {
         is_due
     }
 
-    /// Counts the new replicas in a look that was sent at `sent`.
+    /// Counts the new replicas in a look that was sent at `sent`, and notes those that it misses.
     pub fn record_look(
         &mut self,
+        now: Timestamp,
         sent: Timestamp,
         listing: &Listing<'_>,
-        witness: impl FnOnce() -> Witness,
+        witness: impl Fn() -> Witness,
     ) {
         self.has_looked = true;
         // Looks overtake each other, and an old one may list a replica that has gone since.
@@ -163,7 +196,14 @@ impl Replicas {
         // While the client was not looking, a replica may have come, and left to be promoted.
         let counts_unseen = self.counted().any(|name| *name == Name::default());
         if gap > PATIENCE && !counts_unseen && witness().suspects_primary() {
-            self.counted.push(Counted { name: Name::default(), failing_since: None });
+            self.counted.push(Counted::new(Name::default()));
+        }
+        for replica in &mut self.counted {
+            // After a gap, nothing shows that a replica has stayed away.
+            let since = replica.unheard_since.filter(|_| gap <= PATIENCE).unwrap_or(now);
+            replica.unheard_since = (!replica.name.is_heard_in(listing)).then_some(since);
+            replica.is_absent = replica.was_long_unheard(now)
+                && witness().blames_replicas(may_be_electing(listing));
         }
     }
 
@@ -171,7 +211,7 @@ impl Replicas {
         for replica in listing.replicas().filter(|it| it.silence < LONGEST_ELECTION) {
             let is_held_off = self.held_off.iter().any(|(name, _)| name.is(replica));
             if !is_held_off && !self.counts(replica) {
-                self.counted.push(Counted { name: Name::of(replica), failing_since: None });
+                self.counted.push(Counted::new(Name::of(replica)));
             }
         }
     }
@@ -189,7 +229,7 @@ impl Replicas {
         listing: &Listing<'_>,
         witness: impl Fn() -> Witness,
     ) -> (Verdict, Option<Warning>) {
-        self.record_look(wait.sent, listing, &witness);
+        self.record_look(now, wait.sent, listing, &witness);
         if listing.role == Role::Replica {
             return (Verdict::InDoubt, None);
         }
@@ -208,10 +248,9 @@ impl Replicas {
         let warning = if self.failing().next().is_none() {
             self.record_delay(took.saturating_sub(wait.round_trip))
         } else {
-            self.give_up_overdue(now, listing, has_any_confirmed, witness)
+            self.give_up_overdue(now, wait.connected, listing, has_any_confirmed, witness)
         };
-        let is_heard = |name: &Name| listing.replicas().any(|it| name.is(it) && it.is_heard());
-        let verdict = match self.failing().map(is_heard).min() {
+        let verdict = match self.failing().map(|name| name.is_heard_in(listing)).min() {
             None => Verdict::Confirmed,
             Some(true) => Verdict::Lagging,
             Some(false) => Verdict::InDoubt,
@@ -242,6 +281,8 @@ impl Replicas {
         for replica in &mut self.counted {
             if confirmers.iter().any(|it| replica.name.is(it)) {
                 replica.failing_since = None;
+                replica.unheard_since = None;
+                replica.is_absent = false;
                 has_any_confirmed = true;
             } else {
                 replica.failing_since = replica.failing_since.filter(|_| continues).or(Some(sent));
@@ -255,17 +296,14 @@ impl Replicas {
     fn give_up_overdue(
         &mut self,
         now: Timestamp,
+        connected: Option<Timestamp>,
         listing: &Listing<'_>,
         has_any_confirmed: bool,
         witness: impl FnOnce() -> Witness,
     ) -> Option<Warning> {
         self.slow_in_a_row = 0;
-        let is_overdue =
-            |it: &Counted| it.failing_since.is_some_and(|since| now.since(since) >= PATIENCE);
-        // Replicas that are connected but all silent may have lost sight of the primary.
-        let may_be_electing = !has_any_confirmed
-            && !listing.replicas().any(Follower::is_heard)
-            && listing.replicas().any(|it| it.silence < LONGEST_ELECTION);
+        let is_overdue = |it: &Counted| it.is_overdue(now, connected);
+        let may_be_electing = !has_any_confirmed && may_be_electing(listing);
         if !self.counted.iter().any(is_overdue) || !witness().blames_replicas(may_be_electing) {
             return None;
         }
@@ -291,6 +329,12 @@ impl Replicas {
     }
 }
 
+/// Whether replicas are connected but all silent, so that they may have lost sight of the primary.
+fn may_be_electing(listing: &Listing<'_>) -> bool {
+    !listing.replicas().any(Follower::is_heard)
+        && listing.replicas().any(|it| it.silence < LONGEST_ELECTION)
+}
+
 impl Name {
     fn of(follower: &Follower<'_>) -> Self {
         Self { ip: follower.ip.to_owned(), port: follower.port.to_owned(), rank: follower.rank }
@@ -298,6 +342,10 @@ impl Name {
 
     fn is(&self, follower: &Follower<'_>) -> bool {
         self.ip == follower.ip && self.port == follower.port && self.rank == follower.rank
+    }
+
+    fn is_heard_in(&self, listing: &Listing<'_>) -> bool {
+        listing.replicas().any(|it| self.is(it) && it.is_heard())
     }
 }
 

@@ -33,6 +33,7 @@ struct Bench {
     info: String,
     witness: Witness,
     round_trip: Duration,
+    connected: Option<Timestamp>,
     verdict: Option<Verdict>,
     warnings: Vec<String>,
 }
@@ -54,8 +55,14 @@ impl Bench {
             ["look"] => self.take(&["look", "0"]),
             ["look", age] => {
                 let sent = self.now.before(span(age));
-                self.replicas.record_look(sent, &Listing::read(&self.info), || self.witness);
+                let listing = Listing::read(&self.info);
+                self.replicas.record_look(self.now, sent, &listing, || self.witness);
             }
+            ["look-after", ms] => {
+                self.take(&["pass", ms]);
+                self.take(&["look"]);
+            }
+            ["connect"] => self.connected = Some(self.now),
             ["wait", count, took] => self.wait(count.parse().ok(), span(took)),
             ["distance", ms] => self.round_trip = span(ms),
             ["times", count, step @ ..] => {
@@ -71,6 +78,7 @@ impl Bench {
             asked: self.replicas.to_ask_for(),
             timeout: span("1000"),
             sent: self.now,
+            connected: self.connected,
             round_trip: self.round_trip,
             count,
         };

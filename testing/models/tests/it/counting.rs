@@ -14,7 +14,14 @@ const REAL: CountingConfig = CountingConfig {
     has_tool: false,
     promotes_any: false,
     changes: 2,
+    // A new client's first look, and a later one.
+    looks: 2,
+    // Enough to give up a replica, and to write twice afterwards.
+    writes: 4,
 };
+
+/// A client that waits for a lock. Its looks suffice to give up a replica with its next write.
+const WAITER: CountingConfig = CountingConfig { looks: 6, writes: 3, ..REAL };
 
 const WITH_TOOL: CountingConfig = CountingConfig { has_tool: true, changes: 1, ..REAL };
 
@@ -72,6 +79,26 @@ fn a_tool_that_is_only_level_with_one_replica_may_stand_in_for_the_other() {
     let flaw = Some(CountingFlaw::SubtractsLeadingTools);
     let report = search_counting(CountingConfig { flaw, ..WITH_TOOL }, ALL).to_string();
     assert!(report.contains("Replicate(2)"), "{report}");
+}
+
+#[test]
+fn a_waiters_looks_give_up_no_replica_that_a_partition_has_cut_off() {
+    assert_safe(WAITER);
+    assert_safe(CountingConfig { partition: Some(Partition::Silent), changes: 1, ..WAITER });
+    for partition in [Partition::Reset, Partition::WithReplica].map(Some) {
+        let watched = CountingConfig { partition, has_sentinels: true, ..WAITER };
+        assert_safe(watched);
+        // One write precedes the partition, and the other alone is too short to give up a replica.
+        let flaw = Some(CountingFlaw::IgnoresSentinels);
+        assert_loses_a_write(CountingConfig { flaw, writes: 2, ..watched });
+    }
+}
+
+#[test]
+fn a_waiter_confirms_nothing_at_a_primary_whose_address_has_moved() {
+    let moved = CountingConfig { partition: Some(Partition::AddressMoves), changes: 1, ..WAITER };
+    assert_safe(moved);
+    assert_loses_a_write(CountingConfig { flaw: Some(CountingFlaw::TrustsOldConnection), ..moved });
 }
 
 #[test]

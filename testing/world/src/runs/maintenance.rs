@@ -48,11 +48,6 @@ impl Maintenance {
         self.steps.iter().any(|step| matches!(step.procedure, Procedure::Churn(_)))
     }
 
-    /// Whether a check asks which replicas the clients have given up.
-    pub(super) fn needs_logs(&self) -> bool {
-        self.has_churn() || self.standby == Standby::Waiting
-    }
-
     /// `?replicas=N` does not protect releases from that.
     pub(super) fn may_lose_writes(&self) -> bool {
         self.steps.iter().any(|step| step.procedure.may_lose_writes(self.lag_ms))

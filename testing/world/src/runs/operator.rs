@@ -33,7 +33,6 @@ pub(super) async fn sleep(ms: u64) {
 impl Operator {
     pub(super) async fn run(self, plan: Plan, maintenance: Maintenance) {
         let examination = Examination {
-            world: &self.world,
             deployment: &self.deployment,
             clients: &self.clients,
             key: maintenance.steps.last().map_or(0, |step| step.key),

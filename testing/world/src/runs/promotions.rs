@@ -9,7 +9,6 @@ use tenure_core::info;
 
 use super::{
     claims::Promotion,
-    recovery::GAVE_UP,
     stage::{Caller, Stage},
 };
 use crate::{Logged, server::ServerId};
@@ -65,7 +64,7 @@ impl Record {
         }
         looks.sort_by_key(|look| look.at);
         let mut warnings = stage.world.logs();
-        warnings.retain(|it| it.client == host.name && it.message.contains(GAVE_UP));
+        warnings.retain(|it| it.client == host.name && it.message.contains("without a replica"));
         Self { looks, warnings }
     }
 

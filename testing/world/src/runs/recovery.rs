@@ -14,7 +14,7 @@ use super::{
     plan::key_name,
     program::is_denial,
 };
-use crate::{Client, Deployment, Setup, Task, now, sleep, timeout, world::WorldState};
+use crate::{Client, Deployment, Setup, Task, now, sleep, timeout};
 
 const FIRST_TRY: &str = "first try";
 const KEEPS_LEASE: &str = "keeps its lease";
@@ -22,20 +22,13 @@ const NOTICES: &str = "notices a deleted key";
 const NOTIFIED: &str = "is notified";
 const TURN: &str = "gets its turn";
 
-/// The warning of a client that has given up replicas. Its field `words` has their addresses.
-pub(super) const GAVE_UP: &str = "writes go on without a replica";
-
 /// A few round trips, and on a quorum the random delay before an attempt.
 const AT_ONCE: Duration = Duration::from_millis(50);
 
 /// By then a waiter has joined its queue, and the key of a lease is tracked.
 const SETTLED: Duration = Duration::from_millis(400);
 
-/// The longest stall by a replica that has left: 3 s, and the `WAIT` that is under way then.
-const STALL: Duration = Duration::from_millis(4_100);
-
 pub(super) struct Examination<'a> {
-    pub(super) world: &'a WorldState,
     pub(super) deployment: &'a Deployment,
     pub(super) clients: &'a [Client],
     /// The examination's locks share the slot of this one.
@@ -91,46 +84,8 @@ impl Examination<'_> {
                 Err(error) if is_denial(&error) => Ok(()),
                 end => Err(Breach::new(PATIENCE, format!("client1's wait has ended: {end:?}"))),
             },
-            Some(mut waiter) => {
-                let key = guard.key().to_string();
-                let released = now();
-                let Err(breach) = self.check_hand_over(guard, 1, &mut waiter).await else {
-                    return Ok(());
-                };
-                let is_excused = breach.rule() == NOTIFIED
-                    && self.is_stalled_by_former_replica(&key, released, waiter).await;
-                if is_excused { Ok(()) } else { Err(breach) }
-            }
+            Some(waiter) => self.check_hand_over(guard, 1, waiter).await.map(drop),
         }
-    }
-
-    /// Whether the witness's waiter is late only because it still counts a replica that has left.
-    ///
-    /// A client gives a replica up once that has missed its writes for 3 s, and a waiter has no
-    /// write confirmed before its grant. It must still have renewed the grant by now, which shows
-    /// that it was notified. Later hand-overs get no such excuse, since each client has tried a
-    /// lock of that primary by then.
-    async fn is_stalled_by_former_replica(
-        &self,
-        key: &str,
-        released: Duration,
-        waiter: Waiter,
-    ) -> bool {
-        let primary = self.deployment.servers_of(key).remove(0);
-        let was_notified = primary.has_received(|it| {
-            it.at >= released && it.runs("renew") && it.mentions(key) && it.mentions("@client1")
-        });
-        if !was_notified {
-            return false;
-        }
-        let Some(Ok(served)) = timeout(STALL, waiter).await else { return false };
-        let replicas = primary.listed_replicas();
-        self.world.logs().iter().any(|it| {
-            it.client == "client1"
-                && it.message.contains(GAVE_UP)
-                && (it.at..it.at + AT_ONCE).contains(&served)
-                && !replicas.iter().any(|replica| it.fields["words"].contains(&replica.address()))
-        })
     }
 
     /// A try must get a free lock, from the server that has its slot.
@@ -166,15 +121,15 @@ impl Examination<'_> {
         let rival = (client + 1) % self.clients.len();
         let key = self.key(&format!("turn{client}"));
         let guard = self.first_try(rival, &key).await?;
-        let mut waiter = self.wait(client, &key);
+        let waiter = self.wait(client, &key);
         sleep(SETTLED).await;
         if matches!(self.deployment.setup(), Setup::Proxy | Setup::Quorum(_)) {
-            return self.check_hand_over(guard, client, &mut waiter).await.map(drop);
+            return self.check_hand_over(guard, client, waiter).await.map(drop);
         }
-        let mut later = self.wait(rival, &key);
+        let later = self.wait(rival, &key);
         sleep(AT_ONCE).await;
-        let served = self.check_hand_over(guard, client, &mut waiter).await?;
-        if served_within(AT_ONCE, rival, &mut later, &key).await? < served {
+        let served = self.check_hand_over(guard, client, waiter).await?;
+        if served_within(AT_ONCE, rival, later, &key).await? < served {
             return Err(Breach::new(TURN, format!("client{rival} has overtaken client{client}")));
         }
         Ok(())
@@ -185,7 +140,7 @@ impl Examination<'_> {
         &self,
         guard: LockGuard,
         client: usize,
-        waiter: &mut Waiter,
+        waiter: Waiter,
     ) -> Result<Duration, Breach> {
         /// Behind a proxy, waiters poll (promise 6.2).
         const NEXT_POLL: Duration = Duration::from_secs(1);
@@ -216,7 +171,7 @@ impl Examination<'_> {
 async fn served_within(
     limit: Duration,
     client: usize,
-    waiter: &mut Waiter,
+    waiter: Waiter,
     key: &str,
 ) -> Result<Duration, Breach> {
     let words = match timeout(limit, waiter).await {

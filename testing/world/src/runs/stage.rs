@@ -52,7 +52,7 @@ impl Caller {
 impl Stage {
     pub(super) fn new(plan: &Plan, tells_story: bool) -> Self {
         let world = World::with(plan.seed, Latency::Seeded(plan.seed, tail(plan)), tells_story);
-        if plan.maintenance.as_ref().is_some_and(Maintenance::needs_logs) {
+        if plan.maintenance.as_ref().is_some_and(Maintenance::has_churn) {
             world.keep_logs();
         }
         let deployment = plan.maintenance.as_ref().map(|it| deploy(&world, it));

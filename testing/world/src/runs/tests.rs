@@ -134,10 +134,9 @@ fn key_tracking_follows_a_name_that_moves_to_a_successor() {
 
 /// The waiter counts the replicas of a new primary, and some of them leave before its grant.
 #[test]
-fn a_waiter_that_counts_a_former_replica_gets_its_lock_once_it_has_given_that_up() {
+fn a_waiter_gives_up_a_former_replica_at_once_with_its_grant() {
     let events = [
         "release {job1}witness",
-        "renew {job1}witness … @client1",
         "client1 logs WARN: writes go on without a replica",
         "client1 logs DEBUG: acquired … witness",
     ];

@@ -48,6 +48,8 @@ pub(super) struct ReplicaSet {
     rule: RefCell<Replicas>,
     /// How long the replicas took to confirm the last write; `None` if they have not confirmed it.
     last_delay: Cell<Option<Duration>>,
+    /// When a replica was last given up.
+    gave_up_at: Cell<Timestamp>,
     surroundings: Box<dyn Surroundings>,
 }
 
@@ -78,6 +80,7 @@ impl ReplicaSet {
             fixed,
             rule: RefCell::default(),
             last_delay: Cell::default(),
+            gave_up_at: Cell::default(),
             surroundings: Box::new(surroundings),
         })
     }
@@ -90,6 +93,11 @@ impl ReplicaSet {
     /// Whether any replica must confirm a write now.
     pub(super) fn must_confirm(&self) -> bool {
         self.fixed.map_or_else(|| self.rule.borrow().counted().len() > 0, |count| count > 0)
+    }
+
+    /// Whether the client has seen replicas that it waits for. Its heartbeats then take looks along.
+    pub(super) fn counts_any(&self) -> bool {
+        self.is_counted() && self.must_confirm()
     }
 
     /// Like [`Self::must_confirm`], but also true until the first look has been answered.
@@ -113,13 +121,13 @@ impl ReplicaSet {
         self.rule.borrow_mut().take_due_look(now)
     }
 
-    /// Counts the replicas in the reply to a look that was sent at `sent`.
-    pub(super) fn record_look(&self, sent: Timestamp, reply: &str) {
+    /// Gives the rule the reply to a look that was sent at `sent`.
+    pub(super) fn record_look(&self, now: Timestamp, sent: Timestamp, reply: &str) {
         if !self.is_counted() {
             return;
         }
         let witness = || self.surroundings.witness();
-        self.rule.borrow_mut().record_look(sent, &Listing::read(reply), witness);
+        self.rule.borrow_mut().record_look(now, sent, &Listing::read(reply), witness);
         self.report_replica();
     }
 
@@ -129,10 +137,12 @@ impl ReplicaSet {
         }
     }
 
-    /// Writes a `WAIT`, and the look behind it if the replicas are counted.
+    /// Writes a `WAIT`, and the look behind it if the replicas are counted. [`Wait`] describes the
+    /// times.
     pub(super) fn write_wait(
         &self,
         now: Timestamp,
+        connected: Option<Timestamp>,
         timeout: Duration,
         round_trip: Duration,
         out: &mut BytesMut,
@@ -146,7 +156,7 @@ impl ReplicaSet {
             Look::ask(Scope::Replication, out);
         }
         OpenWait {
-            wait: Wait { asked, timeout, sent: now, round_trip, count: None },
+            wait: Wait { asked, timeout, sent: now, connected, round_trip, count: None },
             refusal: None,
         }
     }
@@ -215,6 +225,10 @@ impl ReplicaSet {
     }
 
     fn apply_rule(&self, now: Timestamp, wait: Wait, reply: &str) -> Verdict {
+        // Another connection has given up a replica meanwhile, perhaps at a new primary.
+        if wait.sent < self.gave_up_at.get() {
+            return Verdict::InDoubt;
+        }
         let witness = || self.surroundings.witness();
         let (verdict, warning) =
             self.rule.borrow_mut().judge(now, wait, &Listing::read(reply), witness);
@@ -223,6 +237,7 @@ impl ReplicaSet {
         match warning {
             None => {}
             Some(Warning::GaveUp(names)) => {
+                self.gave_up_at.set(now);
                 let names: Vec<_> = names.iter().map(ToString::to_string).collect();
                 warn(NodeWarning::ReplicaGivenUp, &format!("{}; {GAVE_UP}", names.join(", ")));
             }

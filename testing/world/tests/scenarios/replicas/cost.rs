@@ -5,7 +5,10 @@ use std::time::Duration;
 use tenure_world::{Client, Server, World};
 
 use super::{Pair, append, counting, with_each_pair};
-use crate::{lease::hold, ms, secs};
+use crate::{
+    lease::{acquiring, hold},
+    ms, secs,
+};
 
 /// The time that 30 sales take at a distance of 50 ms, so over several seconds.
 fn time_of_sales(world: &World, client: &Client, primary: &Server) -> Duration {
@@ -62,6 +65,26 @@ fn with_replicas_0_a_sale_takes_no_wait_and_no_look() {
     assert_eq!(round_trips(time_of_sales(&world, &alice, &primary)), 3 * 30);
 
     assert!(!primary.has_received(|it| matches!(it.command.as_str(), "wait" | "info")));
+}
+
+#[test]
+fn a_waiter_looks_once_a_second_at_a_primary_with_a_replica_and_else_only_with_its_requests() {
+    for (replicas, setting, most) in [(1, "", 60), (0, "", 1), (1, "?replicas=1", 0)] {
+        let world = World::new();
+        let primary = world.server();
+        (0..replicas).for_each(|_| _ = primary.add_replica());
+        let url = primary.url() + setting;
+        let [alice, bob] = ["alice", "bob"].map(|name| world.client(name, &url));
+        let _token = hold(&world, &alice.lock("k").ttl(secs(3600))).detach();
+        let _waiter = acquiring(&bob, bob.lock("k"));
+        world.advance(secs(5));
+        primary.take_received();
+
+        world.advance(secs(60));
+
+        let looks = primary.take_received().iter().filter(|it| it.command == "info").count();
+        assert!(looks <= most + 2, "{looks} with {replicas} replicas and {setting:?}");
+    }
 }
 
 #[test]

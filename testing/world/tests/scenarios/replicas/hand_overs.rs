@@ -1,6 +1,8 @@
 //! A waiter asks for a short hand-over while replicas count, and for its full TTL otherwise. The
 //! count may change while it waits.
 
+use std::time::Duration;
+
 use tenure_world::{Client, Server, Task, World};
 
 use super::{GAVE_UP, MOMENT, PATIENCE, Pair, STALL, counting, timed, warnings, with_each_pair};
@@ -9,6 +11,9 @@ use crate::{
     lease::{acquiring, hold, loss_of},
     ms, secs,
 };
+
+/// The longest stall of a whole queue: [`STALL`], after the second until a waiter's next look.
+const QUEUE_STALL: Duration = STALL.saturating_add(secs(1));
 
 #[test]
 fn a_hand_over_counts_only_once_the_replica_has_it() {
@@ -44,8 +49,38 @@ fn waiters_keep_their_order_while_a_dead_replica_is_given_up() {
             world.finish(guard.release()).unwrap();
 
             world.throughout(PATIENCE - MOMENT, "all wait", || !waiters[0].is_finished());
-            world.within(3 * STALL, "all were served", || waiters.iter().all(Task::is_finished));
+            let are_served = || waiters.iter().all(Task::is_finished);
+            world.within(QUEUE_STALL - PATIENCE, "all were served", are_served);
             assert!(waiters.is_sorted_by_key(Task::finished_at), "with a TTL of {ttl:?}");
+        });
+    }
+}
+
+#[test]
+fn a_replica_that_fails_during_a_wait_delays_no_later_hand_over() {
+    for (has_resp3, fail) in [(true, Server::kill as fn(&Server)), (false, Server::freeze)] {
+        with_each_pair(|world, pair| {
+            let failing = pair.primary.add_replica();
+            if !has_resp3 {
+                pair.primary.remove_command("hello");
+            }
+            let [alice, bob] = ["alice", "bob"].map(|name| counting(world, name, &pair.url));
+            let guard = hold(world, &alice.lock("k").ttl(LONG));
+            let waiter = acquiring(&bob, bob.lock("k"));
+            world.advance(secs(5));
+            assert_eq!(warnings(world, GAVE_UP), [""; 0]);
+
+            fail(&failing);
+            // A frozen replica counts as heard for two seconds more.
+            world.advance(QUEUE_STALL + secs(2));
+            pair.replica.set_lag(ms(80));
+            world.finish(guard.release()).unwrap();
+
+            let (guard, took) = timed(world, waiter);
+            assert_eq!(pair.replica.holders("k"), [guard.unwrap().token().as_str()]);
+            // At a single address, he has the grant confirmed again on a new connection.
+            assert!(took < ms(300), "{took:?}");
+            assert_eq!(warnings(world, GAVE_UP).len(), 1);
         });
     }
 }

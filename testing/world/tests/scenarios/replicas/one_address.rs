@@ -102,6 +102,55 @@ fn a_hand_over_at_the_former_primary_makes_no_second_holder() {
 }
 
 #[test]
+fn a_waiter_that_has_long_missed_the_promoted_replica_takes_no_lock_at_the_former_primary() {
+    let world = World::new();
+    let pair = Pair::at_one_address(&world);
+    let alice = counting(&world, "alice", &(pair.url.clone() + "?replicas=0"));
+    let bob = counting(&world, "bob", &pair.url);
+    let first = hold(&world, &alice.lock("k").ttl(LONG));
+    let waiter = acquiring(&bob, bob.lock("k"));
+    world.advance(secs(1));
+    replace_primary(&pair);
+    world.advance(secs(10));
+
+    world.finish(first.release()).unwrap();
+
+    assert!(pair.replica.exists("k"), "the release has reached the new primary");
+    world.throughout(secs(30), "bob waits", || !waiter.is_finished());
+    assert_eq!(bob.route_to(&pair.primary).connections(), 0);
+}
+
+#[test]
+fn a_commit_beside_the_write_that_gives_up_the_promoted_replica_is_at_the_new_primary_or_unknown() {
+    // A renewal gives the replica up at once, or after a `WAIT` of a second if that is only silent.
+    let at_once = (0..20).map(|delay| (false, delay));
+    let after_a_wait = (880..1020).map(|delay| (true, delay));
+    for (is_cut_off, delay) in at_once.chain(after_a_wait) {
+        let world = World::new();
+        let pair = Pair::at_one_address(&world);
+        let [alice, bob] = ["alice", "bob"].map(|name| counting(&world, name, &pair.url));
+        _ = hold(&world, &alice.lock("awaited").ttl(LONG)).detach();
+        let _waiter = acquiring(&bob, bob.lock("awaited"));
+        let guard = hold(&world, &bob.lock("k").ttl(LONG));
+        append(&world, &guard, "a").unwrap();
+        if is_cut_off {
+            pair.primary.isolate();
+        }
+        pair.replica.promote();
+        pair.replica.take_address_of(&pair.primary);
+        world.advance(secs(8));
+
+        let lock = bob.lock("other");
+        let _try = bob.start(async move { lock.try_acquire().await });
+        world.advance(ms(delay));
+        let committed = append(&world, &guard, "b");
+
+        let has_it = pair.replica.get(LOG).unwrap() == "ab";
+        assert!(has_it || committed.is_err(), "after {delay} ms, cut off: {is_cut_off}");
+    }
+}
+
+#[test]
 fn a_client_waits_through_the_detection_of_a_partition() {
     let world = World::new();
     let pair = Pair::at_one_address(&world);

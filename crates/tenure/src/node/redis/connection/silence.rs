@@ -89,6 +89,7 @@ impl SilenceWatch {
         deadline: impl Fn() -> Option<Timestamp>,
     ) -> Poll<Silence> {
         let timers = &link.context.timers;
+        let needs_heartbeat = self.may_die || link.replicas.counts_any();
         loop {
             self.state = match &mut self.state {
                 WatchState::Idle if is_due => {
@@ -97,7 +98,7 @@ impl SilenceWatch {
                     let limit = (3 * round_trip(link)).max(MIN_SILENCE);
                     WatchState::Waiting(timers.time_limit(clock::now() + limit))
                 }
-                WatchState::Idle => match heartbeat().filter(|_| self.may_die) {
+                WatchState::Idle => match heartbeat().filter(|_| needs_heartbeat) {
                     Some(interval) => {
                         WatchState::Listening(timers.sleep_until(clock::now() + interval))
                     }

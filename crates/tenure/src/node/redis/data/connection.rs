@@ -9,6 +9,7 @@ use std::{
 };
 
 use bytes::BytesMut;
+use tenure_core::Timestamp;
 
 use super::request::{DataReply, QueuedAttempt, out_of_step, read_reply};
 use crate::{
@@ -86,7 +87,16 @@ impl DataConnection {
         let mut wait = None;
         if wants_wait && replicas.must_confirm() {
             // Opening a connection takes a few round trips, so this errs towards no warning.
-            wait = Some(replicas.write_wait(clock::now(), WAIT_LIMIT, self.opening_time, &mut out));
+            let round_trip = self.opening_time;
+            // A new connection here shows nothing about the links, so it counts as an old one.
+            let connected = Some(Timestamp::default());
+            wait = Some(replicas.write_wait(
+                clock::now(),
+                connected,
+                WAIT_LIMIT,
+                round_trip,
+                &mut out,
+            ));
             end_id += 1 + u64::from(replicas.is_counted());
         }
         let mut look = None;

@@ -122,6 +122,7 @@ impl OpenLink<'_> {
         if self.session.in_flight.is_empty()
             && let Some(key) = self.session.notifications.last_queued_for.clone()
         {
+            self.look_with_heartbeat();
             self.ask_role_by_write(&key);
         }
     }

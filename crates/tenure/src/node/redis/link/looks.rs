@@ -1,7 +1,7 @@
 //! Looks at the server: `INFO`, and what follows from its reply.
 //!
-//! The greeting has the first look. A later one is written ahead of a request that leaves anyway,
-//! so it costs no round trip, and is answered before that request. Each rule that needs `INFO` says
+//! The greeting has the first look. A later one is written ahead of a request or heartbeat that
+//! leaves anyway, so it costs no round trip, and is answered first. Each rule that needs `INFO` says
 //! in `look_before` when a look is due, and gets the reply in `record_look`.
 
 use tenure_core::{
@@ -72,6 +72,18 @@ impl OpenLink<'_> {
         } else {
             return;
         };
+        self.write_look(scope);
+    }
+
+    /// Writes a look with a heartbeat, if replicas are counted. So the clients that wait for a lock
+    /// all miss a dead replica at the same time.
+    pub(super) fn look_with_heartbeat(&mut self) {
+        if self.link.replicas.counts_any() && !self.awaits_look() {
+            self.write_look(Scope::Replication);
+        }
+    }
+
+    fn write_look(&mut self, scope: Scope) {
         Look::ask(scope, &mut self.session.out);
         self.session.in_flight.push(Expected::Look { scope, sent: self.now });
     }
@@ -84,7 +96,7 @@ impl OpenLink<'_> {
     /// Gives the rules a look that was sent at `sent`.
     pub(super) fn record_look(&mut self, scope: Scope, sent: Timestamp, look: Look) {
         if let Look::Seen(reply) = &look {
-            self.link.replicas.record_look(sent, reply);
+            self.link.replicas.record_look(self.now, sent, reply);
         }
         // Evictions are judged at the link that takes locks, so that each warning comes once.
         if scope == Scope::All && !self.link.purpose.is_acknowledged {

@@ -183,6 +183,11 @@ impl Link {
         Self { state: LinkState::new(id, server, purpose, replicas), session: None }
     }
 
+    /// Whether the link is leaving its server because of [`LinkCommand::Follow`].
+    pub(super) const fn is_following(&self) -> bool {
+        self.state.is_following
+    }
+
     pub(super) fn handle(&mut self, command: LinkCommand) {
         let state = &mut self.state;
         match command {
@@ -627,6 +632,7 @@ impl<'a> OpenLink<'a> {
     /// itself. With RESP2, `check_listener` sends the heartbeat instead.
     pub(super) fn send_heartbeat(&mut self) {
         self.retry_refused();
+        self.look_with_heartbeat();
         if self.is_cluster() {
             self.check_subscriptions();
         } else {

@@ -68,8 +68,10 @@ impl OpenLink<'_> {
         // caller then learns that replicas are missing, instead of just timing out.
         let timeout = (deadline.since(self.now) / 2).clamp(MIN_LIMIT, MAX_LIMIT);
         let round_trip = self.link.rtt.smoothed;
-        let wait =
-            self.link.replicas.write_wait(self.now, timeout, round_trip, &mut self.session.out);
+        let connected =
+            self.is_at_single_address().then(|| self.session.accepted.unwrap_or_default());
+        let out = &mut self.session.out;
+        let wait = self.link.replicas.write_wait(self.now, connected, timeout, round_trip, out);
         self.session.replication.unacknowledged.wait = Some(wait);
         self.session.in_flight.push(Expected::Acknowledgement);
         if self.link.replicas.is_counted() {
@@ -149,12 +151,16 @@ impl OpenLink<'_> {
         });
         self.fail_all(requests, error)?;
         // Open connections stay with a former primary, while its address may lead to the new one.
-        // Sentinels and clusters say so themselves.
-        if is_in_doubt && self.link.server.address.origin.is_none() && !self.is_cluster() {
+        if is_in_doubt && self.is_at_single_address() {
             self.session.replication.is_reopening = true;
             return Err(self.link.server.error(NodeErrorKind::Disconnected));
         }
         Ok(())
+    }
+
+    /// Whether only a new connection shows a failover. Sentinels and clusters announce theirs.
+    fn is_at_single_address(&self) -> bool {
+        self.link.server.address.origin.is_none() && !self.is_cluster()
     }
 
     /// Handles the answer to a role check. Delivers the held-back replies to renewals, unless the

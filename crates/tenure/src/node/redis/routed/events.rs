@@ -61,6 +61,11 @@ impl RedisNode {
             LinkEvent::InstanceMet(instance) => {
                 if let Some(other) = self.links.beside(link.id) {
                     other.command(LinkCommand::Follow(instance));
+                    // A replica may be given up before that link has reconnected, and no commit may
+                    // reach the former primary afterwards.
+                    if other.read(Link::is_following) {
+                        other.data.replace_connections();
+                    }
                 }
             }
             LinkEvent::ClusterFound => {
