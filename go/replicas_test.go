@@ -435,34 +435,25 @@ w.check(len(dialsAtWaits) > 1, "it has not repeated the write")
 
 // The older connection may lead to a former primary.
 func TestAWriteOnAnOlderConnectionIsRepeatedAfterItsReplicaWasGivenUp(t *testing.T) {
-	// A first attempt has a WAIT behind it, and a poll has none.
-	for name, timelyAttempts := range map[string]int64{"first attempt": 0, "poll": 3} {
-		t.Run(name, func(t *testing.T) {
-			onOneServer(t, func(w *world) {
-				u, guard := w.missReplicaWhileWaiting()
-				key := w.key + ":late"
-				w.ok(w.admin.Set(w.Context(), key, "another library's", time.Hour).Err())
-				var attempts atomic.Int64
-				isDelayed := make(chan struct{})
-				u.set(func(c command) verdict {
-					if c.calls(wire.AcquireScript) && c[3] == key && attempts.Add(1) == timelyAttempts+1 {
-						close(isDelayed)
-						time.Sleep(200 * time.Millisecond)
-					}
-					return pass
-				})
-				late := w.wait(w.Context(), u.Lock(key, Options{TTL: ttl}))
-				<-isDelayed
-				w.ok(w.admin.Del(w.Context(), key).Err())
-				w.ok(guard.Extend(w.Context(), time.Hour))
-				w.check(!u.lock.needsReplicas(), "the replica still counts")
-
-				w.granted(late, time.Second)
-
-				w.check(attempts.Load() > timelyAttempts+1, "the late grant was believed")
-			})
+	onOneServer(t, func(w *world) {
+		u, guard := w.missReplicaWhileWaiting()
+		key := w.key + ":late"
+		var attempts atomic.Int64
+		u.set(func(c command) verdict {
+			if c.calls(wire.AcquireScript) && c[3] == key && attempts.Add(1) == 1 {
+				time.Sleep(200 * time.Millisecond)
+			}
+			return pass
 		})
-	}
+		late := w.wait(w.Context(), u.Lock(key, Options{TTL: ttl}))
+		w.ok(guard.Extend(w.Context(), time.Hour))
+		w.check(!u.lock.needsReplicas(), "the replica still counts")
+
+		w.granted(late, time.Second)
+
+		// The unexpected grant is sent again with a WAIT, and then on a new connection.
+		w.check(attempts.Load() == 3, "there were %d attempts", attempts.Load())
+	})
 }
 
 func TestAWaiterLooksOnceASecondOnlyAtAPrimaryWithAReplica(t *testing.T) {

@@ -123,15 +123,15 @@ fn a_waiter_that_has_long_missed_the_promoted_replica_takes_no_lock_at_the_forme
 #[test]
 fn a_commit_beside_the_write_that_gives_up_the_promoted_replica_is_at_the_new_primary_or_unknown() {
     // A renewal gives the replica up at once, or after a `WAIT` of a second if that is only silent.
-    let at_once = (0..20).map(|delay| (false, delay));
-    let after_a_wait = (880..1020).map(|delay| (true, delay));
+    let at_once = (0..150).step_by(2).map(|delay| (false, delay));
+    let after_a_wait = (900..1200).step_by(2).map(|delay| (true, delay));
     for (is_cut_off, delay) in at_once.chain(after_a_wait) {
         let world = World::new();
         let pair = Pair::at_one_address(&world);
         let [alice, bob] = ["alice", "bob"].map(|name| counting(&world, name, &pair.url));
         _ = hold(&world, &alice.lock("awaited").ttl(LONG)).detach();
         let _waiter = acquiring(&bob, bob.lock("awaited"));
-        let guard = hold(&world, &bob.lock("k").ttl(LONG));
+        let [guard, other] = ["k", "other"].map(|key| hold(&world, &bob.lock(key).ttl(LONG)));
         append(&world, &guard, "a").unwrap();
         if is_cut_off {
             pair.primary.isolate();
@@ -139,9 +139,10 @@ fn a_commit_beside_the_write_that_gives_up_the_promoted_replica_is_at_the_new_pr
         pair.replica.promote();
         pair.replica.take_address_of(&pair.primary);
         world.advance(secs(8));
+        // So the link for locks is still reconnecting when the other one gives the replica up.
+        bob.route_to(&pair.replica).delay(ms(10));
 
-        let lock = bob.lock("other");
-        let _try = bob.start(async move { lock.try_acquire().await });
+        let _renewal = bob.start(async move { (other.extend(LONG).await, other) });
         world.advance(ms(delay));
         let committed = append(&world, &guard, "b");
 
