@@ -3,7 +3,7 @@
 use std::thread;
 
 use serde_json::Value;
-use tenure_testkit::{Clock, Fixture, Ran, Server, ServerKind, TempDir, Tenure, cli};
+use tenure_testkit::{Clock, Fixture, Ran, Server, ServerKind, Tenure, cli};
 
 /// Where a fixture is restored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,7 +58,8 @@ pub(super) struct Scene {
     /// Empty at a store.
     pub(super) servers: Vec<Server>,
     /// The directory of a store, which is empty elsewhere.
-    pub(super) directory: TempDir,
+    #[cfg(all(feature = "sqlite", target_os = "linux", not(tenure_portable)))]
+    pub(super) directory: tenure_testkit::TempDir,
     /// The member of `facts.json` that has the grants of this place.
     grants: &'static str,
 }
@@ -70,7 +71,8 @@ impl Scene {
             address: String::new(),
             clock: fixture.clock(),
             servers: Vec::new(),
-            directory: TempDir::new(),
+            #[cfg(all(feature = "sqlite", target_os = "linux", not(tenure_portable)))]
+            directory: tenure_testkit::TempDir::new(),
             grants: "store",
         };
         match place {
