@@ -334,18 +334,18 @@ func (g *Guard) checkClock() error {
 }
 
 // checkClockAt is checkClock for a caller that has just read the clock under g.mu.
-func (g *Guard) checkClockAt(time clock.Instant) error {
+func (g *Guard) checkClockAt(now clock.Instant) error {
 	if g.loss != nil {
 		return g.loss
 	}
 	switch {
-	case time >= g.holdEnd && g.holdEnd <= g.trustedUntil:
+	case now >= g.holdEnd && g.holdEnd <= g.trustedUntil:
 		g.lose(fmt.Errorf("it was held for its MaxHold of %v; raise that, if the work needs longer", g.maxHold))
-	case time >= g.trustedUntil && g.lock.options.ManualRenewal:
+	case now >= g.trustedUntil && g.lock.options.ManualRenewal:
 		g.lose(errors.New("the work outlasted its fixed lease; use a longer TTL, or call Extend in time"))
-	case time >= g.trustedUntil && g.failure != nil:
+	case now >= g.trustedUntil && g.failure != nil:
 		g.lose(fmt.Errorf("the lease expired before a renewal succeeded: %v", g.failure))
-	case time >= g.trustedUntil:
+	case now >= g.trustedUntil:
 		g.lose(errors.New("the lease expired before a renewal was answered, or this process was stopped"))
 	}
 	return g.loss

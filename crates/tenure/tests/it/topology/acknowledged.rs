@@ -1,8 +1,10 @@
 //! Grants, renewals and commits that count only once replicas have them: by default, and with
 //! `?replicas=N`.
 
+use std::thread;
+
 use tenure::{data::cmd, error::AcquireError};
-use tenure_testkit::{Proxy, Server, ServerKind, eventually};
+use tenure_testkit::{Proxy, Server, ServerKind, TempDir, eventually};
 
 use super::lock;
 use crate::{
@@ -13,15 +15,21 @@ use crate::{
 /// A primary with a replica in sync, and the address that asks for it.
 fn pair(kind: ServerKind) -> (Server, Server, String) {
     let primary = Server::builder(kind).tcp().args(["--repl-diskless-sync-delay", "0"]).start();
+    let replica = replica_of(&primary);
+    let url = format!("{}?replicas=1", primary.url());
+    (primary, replica, url)
+}
+
+fn replica_of(primary: &Server) -> Server {
     let port = primary.port().unwrap().to_string();
-    let replica = Server::builder(kind).tcp().args(["--replicaof", "127.0.0.1", &port]).start();
+    let replica =
+        Server::builder(primary.kind()).tcp().args(["--replicaof", "127.0.0.1", &port]).start();
     let mut raw = primary.raw();
     eventually(LIMIT, "the replica follows", || raw.cmd(&["WAIT", "1", "100"]).int() == 1);
     // By default, a replica counts only once it has acknowledged a write.
     raw.cmd(&["SET", "mark", ""]);
     eventually(LIMIT, "the replica has a write", || raw.cmd(&["WAIT", "1", "100"]).int() == 1);
-    let url = format!("{}?replicas=1", primary.url());
-    (primary, replica, url)
+    replica
 }
 
 /// The number of `WAIT`s that a server has run.
@@ -29,6 +37,27 @@ fn waits(server: &Server) -> u64 {
     let stats = server.cmd(&["INFO", "commandstats"]);
     let (_, calls) = stats.text().unwrap().split_once("cmdstat_wait:calls=").unwrap();
     calls.split(',').next().unwrap().parse().unwrap()
+}
+
+/// Such a connection cannot die silently, so only the replica calls for a heartbeat.
+#[test]
+fn a_waiter_at_a_unix_socket_watches_the_replica_too() {
+    let directory = TempDir::new();
+    let socket = directory.path().join("socket").display().to_string();
+    let options = ["--repl-diskless-sync-delay", "0", "--unixsocket", &socket];
+    let primary = Server::builder(ServerKind::any()).tcp().args(options).start();
+    let _replica = replica_of(&primary);
+    let url = format!("redis+unix://{socket}");
+    let guard = lock(&format!("{url}?replicas=0"), "k").acquire_within(LIMIT).unwrap();
+    let before = servers::calls(&primary, "hello");
+
+    thread::scope(|scope| {
+        let waiter = scope.spawn(|| lock(&url, "k").acquire_within(LIMIT));
+        // One `HELLO` is the waiter's greeting, and each further one is a heartbeat.
+        eventually(LIMIT, "two heartbeats", || servers::calls(&primary, "hello") >= before + 3);
+        drop(guard);
+        waiter.join().unwrap().unwrap();
+    });
 }
 
 #[test]
