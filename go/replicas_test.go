@@ -425,9 +425,14 @@ func TestAWaiterFollowsItsAddressBeforeItGivesUpAReplica(t *testing.T) {
 
 				w.check(time.Since(began) < 100*time.Millisecond, "the write has taken %v", time.Since(began))
 w.check(len(dialsAtWaits) > 1, "it has not repeated the write")
-				w.check(dialsAtWaits[len(dialsAtWaits)-1] > dialsAtWaits[0], "it has not reconnected")
+				dials := dialsAtWaits[len(dialsAtWaits)-1]
+				w.check(dials > dialsAtWaits[0], "it has not reconnected")
 				awaitIdle()
 				w.mentions(w.logged(), "writes go on without a replica")
+
+				// The address may have moved between two connections of one generation.
+				w.ok(write(w, guard))
+				w.check(u.countDials() > dials, "it has kept a connection from before")
 			})
 		})
 	}

@@ -62,13 +62,16 @@ func (c counted) isOverdue(now clock.Instant, wait Wait) bool {
 	if !c.isFailing() {
 		return false
 	}
-	// Looks cause no reconnection, so they may come from a primary that has been replaced. They count only once a
-	// missed write has made the client follow the address, and up to then.
+	// A replica that is not heard may have been promoted, so the client must first follow the address. Looks count only
+	// up to then, since they may come from the former primary.
 	followed := now
 	if wait.IsAtSingleAddress {
 		followed = wait.Connected
 	}
-	return now >= c.failingSince.Add(patience) || followed >= c.failingSince && c.wasLongUnheard(followed)
+	if c.unheardSince != 0 && followed < c.failingSince {
+		return false
+	}
+	return now >= c.failingSince.Add(patience) || c.wasLongUnheard(followed)
 }
 
 // wasLongUnheard reports whether the looks had missed the replica for long enough by this time.
@@ -171,7 +174,7 @@ func (s *State) RecordLook(now, sent clock.Instant, listing wire.Listing, witnes
 	for i := range s.counted {
 		replica := &s.counted[i]
 		switch {
-		case isHeardIn(listing, replica.name):
+		case IsHeardIn(listing, replica.name):
 			replica.unheardSince = 0
 		// After a gap, nothing shows that a replica has stayed away.
 		case replica.unheardSince == 0 || gap > patience:
@@ -293,7 +296,7 @@ func (s *State) verdict(listing wire.Listing) Verdict {
 		if !replica.isFailing() {
 			continue
 		}
-		if !isHeardIn(listing, replica.name) {
+		if !IsHeardIn(listing, replica.name) {
 			return InDoubt
 		}
 		verdict = Lagging
@@ -329,7 +332,8 @@ func find(followers []wire.Follower, name Name) (wire.Follower, bool) {
 	return wire.Follower{}, false
 }
 
-func isHeardIn(listing wire.Listing, name Name) bool {
+// IsHeardIn reports whether a listing shows that this replica still acknowledges.
+func IsHeardIn(listing wire.Listing, name Name) bool {
 	follower, isListed := find(listing.Followers, name)
 	return isListed && isHeardReplica(follower)
 }

@@ -148,14 +148,14 @@ func (n *node) abortOverdue(before time.Time, fresh *connection) bool {
 			continue
 		}
 		if a.conn != nil {
-			n.endGeneration(a.conn)
+			n.endGeneration(a.conn.generation)
 			isNeeded = true
 		}
 		a.wasAborted = true
 		a.abort()
 		n.forget(a)
 	}
-	if isNeeded && fresh.isOpen && len(n.idle) == 0 {
+	if isNeeded && fresh.isOpen && !fresh.predatesGivingUp() && len(n.idle) == 0 {
 		fresh.generation = n.generation
 		n.idle = append(n.idle, fresh)
 	} else {

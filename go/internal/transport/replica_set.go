@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -27,10 +28,10 @@ type replicaSet struct {
 	hasAny atomic.Bool
 	// isFailing says that the latest WAIT has confirmed nothing.
 	isFailing atomic.Bool
-	// gaveUpIn is the number of the generation whose connection last gave up a replica.
-	gaveUpIn atomic.Int64
+	// firstTrusted is the number of the first generation since a replica was given up that may have been promoted.
+	firstTrusted atomic.Int64
 
-	// The directory's mutex may be locked under mu.
+	// The node's and the directory's mutexes may be locked under mu.
 	mu   sync.Mutex
 	rule replicas.State
 }
@@ -38,10 +39,10 @@ type replicaSet struct {
 // mustConfirm reports whether any replica must confirm a write at this primary now.
 func (n *node) mustConfirm() bool { return n.transport.Replicas > 0 || n.replicas.hasAny.Load() }
 
-// predatesGivingUp reports whether a replica was given up on a connection of a later generation. This one may then lead
-// to a former primary, at which that replica's confirmation is still needed.
+// predatesGivingUp reports whether the connection is from before a replica was given up. It may then lead to a former
+// primary, at which that replica's confirmation is still needed.
 func (c *connection) predatesGivingUp() bool {
-	return c.generation.number < c.node.replicas.gaveUpIn.Load()
+	return c.generation.number < c.node.replicas.firstTrusted.Load()
 }
 
 // NeedsReplicas reports whether replicas must confirm the writes to this key now.
@@ -156,8 +157,11 @@ func (c *connection) applyRule(w openWait) replicas.Verdict {
 		return replicas.InDoubt
 	}
 	verdict, warning := s.rule.Judge(clock.Now(), w.Wait, listing, n.witness)
-	if warning.GaveUp != nil {
-		s.gaveUpIn.Store(c.generation.number)
+	isUnheard := func(name replicas.Name) bool { return !replicas.IsHeardIn(listing, name) }
+	if w.IsAtSingleAddress && slices.ContainsFunc(warning.GaveUp, isUnheard) {
+		// This connection may lead to that replica, and others of its generation to the former primary.
+		n.distrust(n.currentGeneration())
+		s.firstTrusted.Store(n.currentGeneration().number)
 	}
 	s.hasAny.Store(s.rule.Count() > 0)
 	if warning.GaveUp != nil || warning.HasNoWait || warning.IsSlow {

@@ -63,11 +63,13 @@ impl Counted {
     /// Whether it has failed for long enough to be given up. [`Wait`] describes `connected`.
     fn is_overdue(&self, now: Timestamp, connected: Option<Timestamp>) -> bool {
         let Some(failing_since) = self.failing_since else { return false };
-        // Looks cause no reconnection, so they may come from a primary that has been replaced. They
-        // count only once a missed write has made the client follow the address, and up to then.
+        // A replica that is not heard may have been promoted, so the client must first follow the
+        // address. Looks count only up to then, since they may come from the former primary.
         let followed = connected.unwrap_or(now);
-        now.since(failing_since) >= PATIENCE
-            || followed >= failing_since && self.was_long_unheard(followed)
+        if self.unheard_since.is_some() && followed < failing_since {
+            return false;
+        }
+        now.since(failing_since) >= PATIENCE || self.was_long_unheard(followed)
     }
 
     /// Whether the looks had missed it for long enough by this time.

@@ -152,6 +152,23 @@ fn a_commit_beside_the_write_that_gives_up_the_promoted_replica_is_at_the_new_pr
 }
 
 #[test]
+fn a_first_commit_that_reaches_the_new_primary_leaves_no_link_at_the_former_one() {
+    let world = World::new();
+    let pair = Pair::at_one_address(&world);
+    let alice = counting(&world, "alice", &pair.url);
+    let guard = hold(&world, &alice.lock("k").ttl(LONG));
+    pair.primary.isolate();
+    world.finish(alice.lock("other").try_acquire()).unwrap_err();
+    pair.replica.promote();
+    pair.replica.take_address_of(&pair.primary);
+
+    append(&world, &guard, "a").unwrap();
+
+    let tried = world.finish(alice.lock("another").try_acquire()).unwrap().unwrap();
+    assert_eq!(pair.replica.holders("another"), [tried.token().as_str()]);
+}
+
+#[test]
 fn a_client_waits_through_the_detection_of_a_partition() {
     let world = World::new();
     let pair = Pair::at_one_address(&world);

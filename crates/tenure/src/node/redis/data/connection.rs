@@ -88,7 +88,8 @@ impl DataConnection {
         if wants_wait && replicas.must_confirm() {
             // Opening a connection takes a few round trips, so this errs towards no warning.
             let round_trip = self.opening_time;
-            // A new connection here shows nothing about the links, so it counts as an old one.
+            // This connection may lead to a new primary while the links do not. So it counts as an
+            // old one, which gives up no replica that may have been promoted.
             let connected = Some(Timestamp::default());
             wait = Some(replicas.write_wait(
                 clock::now(),
