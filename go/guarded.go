@@ -157,7 +157,7 @@ func (l leases) sendCommit(ctx context.Context, route dataRoute, call *wire.Guar
 	if err := l.admit(ctx, committing, route, call); err != nil {
 		return err
 	}
-	confirmer := l[0].lock.client.primary.ConfirmerOf(call.Receipt)
+	confirmer := l[0].lock.client.primary.ConfirmerOf(call.Receipt).OverUsersClient()
 	if confirmer.Check() != nil {
 		return l.unapplied(committing, errors.New("the lock's primary is not known, so nothing was sent; retry"))
 	}

@@ -438,6 +438,25 @@ w.check(len(dialsAtWaits) > 1, "it has not repeated the write")
 	}
 }
 
+// The user's connection may lead to a former primary, at which the receipt then stays.
+func TestACommitOverTheUsersClientNeedsItsReceiptAfterAReplicaWasGivenUp(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		u, guard := w.missReplicaWhileWaiting()
+		s := w.shop()
+		w.ok(guard.Extend(w.Context(), time.Hour))
+		u.set(func(c command) verdict {
+			if c.calls(wire.TouchReceiptScript) {
+				w.admin.Del(w.Context(), c[3])
+			}
+			return pass
+		})
+
+		w.fails(s.sell(w.Context(), guard), ErrUnavailable)
+
+		w.ok(w.sell(guard))
+	})
+}
+
 // The older connection may lead to a former primary.
 func TestAWriteOnAnOlderConnectionIsRepeatedAfterItsReplicaWasGivenUp(t *testing.T) {
 	onOneServer(t, func(w *world) {

@@ -109,7 +109,7 @@ func (c *connection) send(requests []*request) []*call {
 	// Drop the node's other connections only if this one failed after it had opened. A server that admits no further
 	// connection may still serve the open ones.
 	if c.isOpen && slices.ContainsFunc(calls, func(call *call) bool { return c.node.isStale(call.err) }) {
-		c.node.distrust(c.generation)
+		c.node.distrust(c)
 	}
 	c.node.distrustGrants(calls)
 	return append(calls, refused...)

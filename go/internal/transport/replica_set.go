@@ -159,9 +159,7 @@ func (c *connection) applyRule(w openWait) replicas.Verdict {
 	verdict, warning := s.rule.Judge(clock.Now(), w.Wait, listing, n.witness)
 	isUnheard := func(name replicas.Name) bool { return !replicas.IsHeardIn(listing, name) }
 	if w.IsAtSingleAddress && slices.ContainsFunc(warning.GaveUp, isUnheard) {
-		// This connection may lead to that replica, and others of its generation to the former primary.
-		n.distrust(n.currentGeneration())
-		s.firstTrusted.Store(n.currentGeneration().number)
+		n.leaveFormerPrimary()
 	}
 	s.hasAny.Store(s.rule.Count() > 0)
 	if warning.GaveUp != nil || warning.HasNoWait || warning.IsSlow {
@@ -169,6 +167,16 @@ func (c *connection) applyRule(w openWait) replicas.Verdict {
 		n.transport.tasks.Start(func() { n.warnOfReplicas(warning) })
 	}
 	return verdict
+}
+
+// leaveFormerPrimary retires all connections, after a replica was given up that may have been promoted. Some of them may
+// lead to that replica, and others of the same generation to the former primary.
+func (n *node) leaveFormerPrimary() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.endGeneration(n.generation)
+	n.replicas.firstTrusted.Store(n.generation.number)
+	n.subscription.isInDoubt.Store(true)
 }
 
 func (n *node) warnOfReplicas(warning replicas.Warning) {

@@ -20,9 +20,20 @@ pub(super) struct Confirmer {
     owner: Arc<str>,
 }
 
+/// Whose connection carries a commit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Carrier {
+    Engine,
+    UsersClient,
+}
+
 impl Confirmer {
-    /// Finds the confirmer of a commit that has not run yet; `None` if no replica must confirm it.
-    pub(super) async fn of(leases: &Leases, lock: &LockKey) -> Result<Option<Self>, GuardError> {
+    /// Finds the confirmer of a commit that has not run yet; `None` if it needs none.
+    pub(super) async fn of(
+        leases: &Leases,
+        lock: &LockKey,
+        carrier: Carrier,
+    ) -> Result<Option<Self>, GuardError> {
         let clients = leases.all().iter().filter_map(|it| Some((it, it.engine().upgrade()?)));
         let demands = clients.filter_map(|(lease, engine)| Some((engine.demand()?, lease, engine)));
         let mut confirmer = None;
@@ -32,8 +43,9 @@ impl Confirmer {
                 let reason = "its primary is not known, so nothing was sent; retry";
                 return Err(unavailable(lock, reason));
             };
-            confirmer =
-                owner.has_replicas.then(|| Self { lease: lease.clone(), owner: owner.name });
+            let may_stray = carrier == Carrier::UsersClient && owner.has_lost_replica;
+            let is_needed = owner.has_replicas || may_stray;
+            confirmer = is_needed.then(|| Self { lease: lease.clone(), owner: owner.name });
         }
         // Check the leases again, since the search has skipped closed clients. A closed client's
         // leases are lost, so the commit is refused here.

@@ -6,7 +6,7 @@ use tenure_core::{Backoff, Shown, Timestamp, script::Answer};
 
 use super::{
     call::{GuardedCall, code_and_error_text},
-    confirmer::Confirmer,
+    confirmer::{Carrier, Confirmer},
     leases::{invalid, unavailable},
     receipt::CommitReceipt,
 };
@@ -72,7 +72,8 @@ impl<'a> Delivery<'a> {
             // Look for the primary before each copy that would be the first to run, so that a
             // commit that follows its slot to another server is confirmed there.
             if self.call.is_commit() && !self.may_have_written {
-                self.confirmer = Confirmer::of(&self.call.leases, &self.call.lock).await?;
+                self.confirmer =
+                    Confirmer::of(&self.call.leases, &self.call.lock, Carrier::Engine).await?;
             }
             let engine = self.engine()?;
             let error = match self.send(&engine).await {

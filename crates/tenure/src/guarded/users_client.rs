@@ -10,7 +10,7 @@ use tenure_core::{Shown, script::GUARDED};
 
 use super::{
     call::{GuardedCall, without_prefix, word},
-    confirmer::Confirmer,
+    confirmer::{Carrier, Confirmer},
     leases::{Leases, unavailable},
 };
 use crate::{
@@ -37,7 +37,7 @@ impl RedisCall {
     }
 
     pub(super) async fn of_commit(call: GuardedCall) -> Result<Self, GuardError> {
-        let confirmer = Confirmer::of(&call.leases, &call.lock).await?;
+        let confirmer = Confirmer::of(&call.leases, &call.lock, Carrier::UsersClient).await?;
         Ok(Self { confirmer, ..Self::new(call) })
     }
 

@@ -48,8 +48,7 @@ pub(super) struct ReplicaSet {
     rule: RefCell<Replicas>,
     /// How long the replicas took to confirm the last write; `None` if they have not confirmed it.
     last_delay: Cell<Option<Duration>>,
-    /// When a replica was last given up.
-    gave_up_at: Cell<Timestamp>,
+    times_given_up: Cell<u64>,
     surroundings: Box<dyn Surroundings>,
 }
 
@@ -80,7 +79,7 @@ impl ReplicaSet {
             fixed,
             rule: RefCell::default(),
             last_delay: Cell::default(),
-            gave_up_at: Cell::default(),
+            times_given_up: Cell::default(),
             surroundings: Box::new(surroundings),
         })
     }
@@ -103,6 +102,11 @@ impl ReplicaSet {
     /// Like [`Self::must_confirm`], but also true until the first look has been answered.
     pub(super) fn may_have_to_confirm(&self) -> bool {
         self.must_confirm() || self.is_counted() && !self.rule.borrow().has_looked()
+    }
+
+    /// How often the client has given up replicas of this primary.
+    pub(super) fn times_given_up(&self) -> u64 {
+        self.times_given_up.get()
     }
 
     /// What the client knows about the replicas, for a report.
@@ -225,10 +229,6 @@ impl ReplicaSet {
     }
 
     fn apply_rule(&self, now: Timestamp, wait: Wait, reply: &str) -> Verdict {
-        // Another connection has given up a replica meanwhile, perhaps at a new primary.
-        if wait.sent < self.gave_up_at.get() {
-            return Verdict::InDoubt;
-        }
         let witness = || self.surroundings.witness();
         let (verdict, warning) =
             self.rule.borrow_mut().judge(now, wait, &Listing::read(reply), witness);
@@ -237,7 +237,7 @@ impl ReplicaSet {
         match warning {
             None => {}
             Some(Warning::GaveUp(names)) => {
-                self.gave_up_at.set(now);
+                self.times_given_up.update(|times| times + 1);
                 let names: Vec<_> = names.iter().map(ToString::to_string).collect();
                 warn(NodeWarning::ReplicaGivenUp, &format!("{}; {GAVE_UP}", names.join(", ")));
             }

@@ -1,7 +1,7 @@
 //! A service promotes a replica and moves the primary's name to it. The former primary keeps its
 //! connections, and takes itself for a primary.
 
-use tenure::data::cmd;
+use tenure::{RedisCall, data::cmd};
 use tenure_world::{Server, World};
 
 use super::{LOG, MOMENT, Pair, STALL, append, assert_no_grant_for, counting, timed};
@@ -166,6 +166,28 @@ fn a_first_commit_that_reaches_the_new_primary_leaves_no_link_at_the_former_one(
 
     let tried = world.finish(alice.lock("another").try_acquire()).unwrap().unwrap();
     assert_eq!(pair.replica.holders("another"), [tried.token().as_str()]);
+}
+
+#[test]
+fn a_commit_over_the_users_connection_to_the_former_primary_is_not_confirmed() {
+    let world = World::new();
+    let pair = Pair::at_one_address(&world);
+    let alice = counting(&world, "alice", &pair.url);
+    let guard = hold(&world, &alice.lock("k").ttl(LONG));
+    append(&world, &guard, "a").unwrap();
+    pair.replica.promote();
+    pair.replica.take_address_of(&pair.primary);
+    world.finish(guard.extend(LONG)).unwrap();
+
+    let commands = vec![["APPEND", LOG, "b"].map(Vec::from).into()];
+    let call = world.finish(RedisCall::commit(&[guard.lease().clone()], commands)).unwrap();
+    let no_script = pair.primary.cmd(&call.request());
+    world.finish(call.failed(no_script.error().unwrap())).unwrap();
+    let reply = pair.primary.cmd(&call.request());
+    let error = world.finish(call.committed(reply.text().unwrap().as_bytes())).unwrap_err();
+
+    assert_eq!(pair.primary.get(LOG).unwrap(), "ab");
+    assert!(error.to_string().contains("may have been applied"), "{error}");
 }
 
 #[test]

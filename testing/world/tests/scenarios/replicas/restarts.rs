@@ -50,6 +50,7 @@ fn hundreds_of_callers_outlast_the_restart_of_a_replica() {
         assert!((PATIENCE..STALL).contains(&slowest), "{slowest:?}");
         assert_eq!(pair.primary.get(LOG).unwrap().len(), 900);
         assert_eq!(warnings(world, GAVE_UP).len(), 1);
+        assert!(!world.logs().iter().any(|it| it.message == "the connection to the server ended"));
     });
 }
 

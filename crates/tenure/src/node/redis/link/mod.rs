@@ -105,6 +105,8 @@ pub(super) enum LinkCommand {
     /// The other link to this address has met the server instance with this id. Replace a
     /// connection that leads to another one.
     Follow(Arc<str>),
+    /// Replace the connection, since it may lead to a former primary.
+    Leave,
     /// The server has no locks any longer, so open no further connection.
     Retire,
     /// End the connection, whatever is still unanswered.
@@ -125,6 +127,9 @@ pub(super) enum LinkEvent {
     Reconnected,
     /// A new connection has met the server instance with this id.
     InstanceMet(Arc<str>),
+    /// At a single address, a replica was given up at the server instance with this id, if that
+    /// shows one.
+    ReplicaGivenUp(Option<Arc<str>>),
     /// The server says that it is a node of a cluster.
     ClusterFound,
     /// The server refuses scripts with the keys of several locks.
@@ -183,9 +188,10 @@ impl Link {
         Self { state: LinkState::new(id, server, purpose, replicas), session: None }
     }
 
-    /// Whether the link is leaving its server because of [`LinkCommand::Follow`].
-    pub(super) const fn is_following(&self) -> bool {
-        self.state.is_following
+    /// Whether the connection is known to lead to the server instance with this id.
+    pub(super) fn is_at(&self, instance: &Arc<str>) -> bool {
+        let session = self.session.as_ref();
+        session.is_some_and(|it| it.greeting.server_info().id.as_ref() == Some(instance))
     }
 
     pub(super) fn handle(&mut self, command: LinkCommand) {
@@ -245,6 +251,11 @@ impl Link {
                     let own = session.greeting.server_info().id.as_ref();
                     session.is_outdated |= own.is_some_and(|own| *own != instance);
                     state.is_following |= session.is_outdated;
+                }
+            }
+            LinkCommand::Leave => {
+                if let Some(session) = &mut self.session {
+                    session.is_outdated |= !state.is_following;
                 }
             }
             LinkCommand::Retire => {

@@ -11,7 +11,7 @@ use std::{mem, time::Duration};
 
 use tenure_core::{LockKey, Op, Recorded, RenewalAnswer, Reply, wire};
 
-use super::{Expected, OpenLink};
+use super::{Expected, LinkEvent, OpenLink};
 use crate::{
     error::{NodeError, NodeErrorKind},
     node::redis::{
@@ -136,9 +136,13 @@ impl OpenLink<'_> {
             return Ok(());
         }
         let Some(wait) = wait else { return Ok(()) };
-        let Err(Unconfirmed { error, is_in_doubt }) =
-            self.link.replicas.judge(self.now, wait, look)
-        else {
+        let times_given_up = self.link.replicas.times_given_up();
+        let judged = self.link.replicas.judge(self.now, wait, look);
+        if self.link.replicas.times_given_up() > times_given_up && self.is_at_single_address() {
+            let instance = self.session.greeting.server_info().id.clone();
+            self.link.emit(LinkEvent::ReplicaGivenUp(instance));
+        }
+        let Err(Unconfirmed { error, is_in_doubt }) = judged else {
             replies.into_iter().for_each(|(request, reply)| self.deliver(request, reply));
             return Ok(());
         };

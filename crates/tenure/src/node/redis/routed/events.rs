@@ -61,11 +61,15 @@ impl RedisNode {
             LinkEvent::InstanceMet(instance) => {
                 if let Some(other) = self.links.beside(link.id) {
                     other.command(LinkCommand::Follow(instance));
-                    // A replica may be given up before that link has reconnected, and no commit may
-                    // reach the former primary afterwards.
-                    if other.read(Link::is_following) {
-                        other.data.replace_connections();
-                    }
+                }
+            }
+            // That replica may be the new primary, and no `WAIT` would reveal the former one now.
+            LinkEvent::ReplicaGivenUp(instance) => {
+                if let Some(other) = self.links.beside(link.id)
+                    && !instance.is_some_and(|it| other.read(|other| other.is_at(&it)))
+                {
+                    other.data.abort();
+                    other.command(LinkCommand::Leave);
                 }
             }
             LinkEvent::ClusterFound => {

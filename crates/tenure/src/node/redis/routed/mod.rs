@@ -375,7 +375,8 @@ impl Node for RedisNode {
     fn owner_of(&self, key: &LockKey) -> Option<Owner> {
         let link = self.link_for(Some(key))?;
         let has_replicas = link.replicas.may_have_to_confirm();
-        Some(Owner { name: Arc::clone(&link.server.name), has_replicas })
+        let has_lost_replica = link.replicas.times_given_up() > 0;
+        Some(Owner { name: Arc::clone(&link.server.name), has_replicas, has_lost_replica })
     }
 
     fn sharding(&self) -> Option<&Sharding> {
