@@ -180,7 +180,7 @@ fn a_commit_over_the_users_connection_to_the_former_primary_is_not_confirmed() {
     world.finish(guard.extend(LONG)).unwrap();
 
     let commands = vec![["APPEND", LOG, "b"].map(Vec::from).into()];
-    let call = world.finish(RedisCall::commit(&[guard.lease().clone()], commands)).unwrap();
+    let call = world.finish(RedisCall::commit(&[guard.lease()], commands)).unwrap();
     let no_script = pair.primary.cmd(&call.request());
     world.finish(call.failed(no_script.error().unwrap())).unwrap();
     let reply = pair.primary.cmd(&call.request());
