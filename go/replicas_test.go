@@ -424,7 +424,7 @@ func TestAWaiterFollowsItsAddressBeforeItGivesUpAReplica(t *testing.T) {
 				w.ok(write(w, guard))
 
 				w.check(time.Since(began) < 100*time.Millisecond, "the write has taken %v", time.Since(began))
-w.check(len(dialsAtWaits) > 1, "it has not repeated the write")
+				w.check(len(dialsAtWaits) > 1, "it has not repeated the write")
 				dials := dialsAtWaits[len(dialsAtWaits)-1]
 				w.check(dials > dialsAtWaits[0], "it has not reconnected")
 				awaitIdle()
