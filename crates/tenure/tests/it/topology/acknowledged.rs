@@ -56,7 +56,7 @@ fn a_waiter_at_a_unix_socket_watches_the_replica_too() {
         // One `HELLO` is the waiter's greeting, and each further one is a heartbeat.
         eventually(LIMIT, "two heartbeats", || servers::calls(&primary, "hello") >= before + 3);
         drop(guard);
-        waiter.join().unwrap().unwrap();
+        drop(waiter.join().unwrap().unwrap());
     });
 }
 
