@@ -80,8 +80,10 @@ func (n *node) tick() {
 			continue
 		}
 		a.isOverdue = true
-		if isChecking := n.isChecking(a.isForRenewals()); !*isChecking {
-			*isChecking = n.transport.tasks.Start(func() { n.checkHealth(a.isForRenewals()) })
+		// Read this under the mutex, since the connection reuses a for its next reply.
+		isForRenewals := a.isForRenewals()
+		if isChecking := n.isChecking(isForRenewals); !*isChecking {
+			*isChecking = n.transport.tasks.Start(func() { n.checkHealth(isForRenewals) })
 		}
 	}
 	n.nextTick = time.Time{}
