@@ -43,8 +43,9 @@ pub(super) fn unclosed_bold(source: &SourceFile) -> Vec<Finding> {
     }
     let has_unclosed = |line: &str| {
         let parts: Vec<&str> = line.split("**").skip(1).collect();
-        parts.chunks_exact(2).any(|pair| {
-            matches!(pair, [bold, next] if bold.ends_with(PUNCTUATION) && next.starts_with(char::is_alphanumeric))
+        let (pairs, _) = parts.as_chunks();
+        pairs.iter().any(|[bold, next]| {
+            bold.ends_with(PUNCTUATION) && next.starts_with(char::is_alphanumeric)
         })
     };
     let lines = (1..).zip(source.text.lines()).filter(|(_, line)| has_unclosed(line));

@@ -136,7 +136,6 @@ impl Replicas {
     pub const REPEAT_FOR: Duration = Duration::from_secs(5);
 
     /// The replicas that must confirm each write. Without any, no `WAIT` is sent.
-    #[must_use]
     pub fn counted(&self) -> impl ExactSizeIterator<Item = &Name> {
         self.counted.iter().map(|replica| &replica.name)
     }

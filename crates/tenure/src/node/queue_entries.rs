@@ -10,7 +10,7 @@ use tenure_core::{Entry, WaiterInfo};
 
 /// The entries of the waiter's latest connections, the current one last. There is usually one.
 #[derive(Debug, Default)]
-pub(super) struct QueueEntries(SmallVec<[(Entry, Presence); 1]>);
+pub(super) struct QueueEntries(SmallVec<(Entry, Presence), 1>);
 
 /// Whether an entry is in the queue, from the least likely to the most.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -120,7 +120,8 @@ fn tree<'t, 'a>(
 
 /// The path that begins with this token.
 fn path_from<'a>(first: &RustToken<'a>, after: &[RustToken<'a>]) -> Vec<&'a str> {
-    let next = after.chunks_exact(2).map_while(|pair| match pair {
+    let (pairs, _) = after.as_chunks();
+    let next = pairs.iter().map_while(|pair| match pair {
         [RustToken { text: "::", .. }, name] if is_name(name) => Some(name.text),
         _ => None,
     });

@@ -180,7 +180,7 @@ fn a_primary_without_its_replicas_grants_nothing() {
             (held.clone(), confirm()),
             (held.clone(), renew(1_000)),
             (held.clone(), release()),
-            (held.clone(), force_release()),
+            (held, force_release()),
         ] {
             node.reset();
             put(&mut node, &before);

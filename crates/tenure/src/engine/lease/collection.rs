@@ -52,7 +52,7 @@ impl Collection {
 
     fn change(&self, applies: impl Fn(u64) -> bool, new: u64) -> bool {
         let change = |state| applies(state).then_some(new);
-        self.0.fetch_update(Ordering::AcqRel, Ordering::Acquire, change).is_ok()
+        self.0.try_update(Ordering::AcqRel, Ordering::Acquire, change).is_ok()
     }
 }
 

@@ -85,6 +85,7 @@ impl PeriodRun {
     }
 
     /// The lock, which is held and renewed until the run ends.
+    #[must_use]
     pub const fn guard(&self) -> &LockGuard {
         &self.guard
     }

@@ -170,7 +170,7 @@ fn an_outage_is_not_taken_for_tls_at_an_address_that_has_answered_without() {
             _ = (&connection.client).read(&mut [0; 1_024])?;
             return (&connection.client).write_all(&TLS_ALERT);
         }
-        if left.fetch_update(SeqCst, SeqCst, |left| left.checked_sub(1)).is_ok() {
+        if left.try_update(SeqCst, SeqCst, |left| left.checked_sub(1)).is_ok() {
             return Ok(());
         }
         connection.forward(|_| true, |_| true)
@@ -369,7 +369,7 @@ fn cause_of(error: &GuardError) -> Failure {
 /// Passes bytes on to the healthy port, except those of the next `odd_connections`.
 fn balancer(healthy_port: u16, odd_port: u16, odd_connections: Arc<AtomicUsize>) -> Relay {
     Relay::to(&ServerEndpoint::Tcp(healthy_port), move |connection| {
-        if odd_connections.fetch_update(SeqCst, SeqCst, |left| left.checked_sub(1)).is_err() {
+        if odd_connections.try_update(SeqCst, SeqCst, |left| left.checked_sub(1)).is_err() {
             return connection.forward(|_| true, |_| true);
         }
         let odd = TcpStream::connect(("127.0.0.1", odd_port))?;

@@ -28,7 +28,7 @@ fn a_server_out_of_memory_hands_locks_over_and_accepts_no_waiter() {
 
         let refused = node.ask(&join(first_time())).unwrap_err();
         assert!(refused.contains("OOM"), "{kind}: {refused}");
-        assert_eq!(node.read_all_keys(&[lock()]), (keys.clone(), 2), "{kind}: nothing is left");
+        assert_eq!(node.read_all_keys(&[lock()]), (keys, 2), "{kind}: nothing is left");
 
         // The script must still write a tombstone, since a command may still arrive.
         let op = Op::Release {

@@ -40,7 +40,7 @@ fn at(ms: u64) -> Timestamp {
 }
 
 fn runs(node: &Known, id: &str, is_later: bool) {
-    let id = Some(id.into()).filter(|_| !id.is_empty());
+    let id = (!id.is_empty()).then(|| id.into());
     let grace_end = Timestamp::default();
     node.instance.replace(Some(Rc::new(ServerInstance { id, is_later, grace_end })));
 }
