@@ -18,7 +18,7 @@ env:
   CARGO_INCREMENTAL: 0
   CARGO_PROFILE_DEV_DEBUG: "false"
   # A newer clippy has new lints, so only the scheduled run takes it. release.yml has the same version.
-  RUSTUP_TOOLCHAIN: ${{ github.event_name == 'schedule' && 'stable' || '1.95.0' }}
+  RUSTUP_TOOLCHAIN: ${{ github.event_name == 'schedule' && 'stable' || '1.100.1' }}
 jobs:
   # A job for each suite beyond the ordinary run, so that they run at the same time.
   plan:
@@ -64,21 +64,26 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-go@v7
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache: false
       - uses: actions/setup-node@v7
         with:
-          node-version: 22
+          node-version: 26
+      - uses: actions/setup-python@v7
+        with:
+          python-version: "3.15"
       # xtask gets the test servers and some tools from conda-forge.
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - *rust
-      - run: apt-get update && apt-get install --yes python3-dev python3-venv
+      - run: apt-get update
       # For Redisson.
       - if: matrix.suite == 'full:migration'
-        run: apt-get install --yes default-jdk-headless maven
+        run: |
+          micromamba create --yes --prefix /opt/java --channel conda-forge openjdk=25 maven
+          echo /opt/java/bin >> "$GITHUB_PATH"
       # The ordinary run of main fills the cache. Only `changes` reads it, so all others build afresh.
       - if: matrix.suite == '' || matrix.suite == 'changes'
         uses: Swatinem/rust-cache@v2

@@ -69,7 +69,7 @@ async fn keep_selling(
 async fn keep_selling_by_set_nx(mut shop: PlainShop, ttl: &str) -> Result<(), Trouble> {
     const DELETE_IF_OWN: &str =
         "return redis.call('GET', KEYS[1]) == ARGV[1] and redis.call('DEL', KEYS[1]) or 0";
-    for number in 0_u64.. {
+    for number in 0..u64::MAX {
         let sale = format!("rust-{number}");
         while shop.insist(redis::cmd("SET").arg(&[LOCK, &sale, "NX", "PX", ttl])).await
             != Value::Okay

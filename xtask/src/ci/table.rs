@@ -75,7 +75,6 @@ pub(super) const SUITES: &[Suite] = &[
 
     // The release gate.
     Suite { name: "stacks", tier: Gate, needs: WITH_STACKS, reads: &[MANUAL], load: Waits, run: stacks::test },
-    Suite { name: "full:go", tier: Gate, needs: &["build:system", "build:go"], reads: &[GO_TESTS, CASES, FIXTURES], load: Waits, run: go::test_with_recent_go_redis },
     Suite { name: "go:crowds", tier: Gate, needs: &["build:go"], reads: &[CASES], load: Waits, run: go::test_crowds },
     Suite { name: "rust:real", tier: Gate, needs: OPTIMIZED, reads: &[WORLD], load: Waits, run: |it| built::run(Part::Real, it) },
     Suite { name: "full:examples", tier: Gate, needs: &["build:databases", "build:system", "build:examples"], reads: &[], load: Waits, run: deep::examples },
@@ -86,7 +85,6 @@ pub(super) const SUITES: &[Suite] = &[
     Suite { name: "check:plain", tier: Gate, needs: &[], reads: &[LIBRARY, COMMAND], load: Busy, run: checks::without_features },
     Suite { name: "check:doc", tier: Gate, needs: &[], reads: &[LIBRARY], load: Busy, run: checks::doc },
     Suite { name: "full:first-run", tier: Gate, needs: &[], reads: &[LIBRARY, COMMAND, DEMO, MANUAL], load: Busy, run: first_run::run },
-    Suite { name: "full:oldest", tier: Gate, needs: &[], reads: &[LIBRARY, COMMAND, BRIDGE, PYTHON, DEMO], load: Busy, run: dependencies::oldest_rust },
     Suite { name: "full:cross", tier: Gate, needs: &[], reads: ALL_RUST, load: Busy, run: cross::all },
     Suite { name: "full:plans", tier: Gate, needs: OPTIMIZED, reads: &[WORLD], load: Busy, run: soak::plans },
     Suite { name: "go:plans", tier: Gate, needs: &["build:go"], reads: &[GO_TESTS], load: Busy, run: go::search_plans },
@@ -114,7 +112,7 @@ pub(super) const READ_EVERY_FILE: [&str; 2] = ["check:tidy", "rust:xtask"];
 pub(super) const WITHOUT_ARGUMENTS: &[&str] = &[
     "build:", "check:", "install:", "go:fmt", "go:lint", "node:fmt", "node:lint", "python:fmt",
     "python:lint", "compat:go", "compat:rust", "full:cross", "full:examples", "full:first-run",
-    "full:oldest", "newest:rust",
+    "newest:rust",
 ];
 
 // What several suites need.

@@ -33,47 +33,27 @@ pub(crate) fn install(
     to: &Path,
     advice: &str,
 ) -> Result<(), CommandFailure> {
-    create(&[*package], &[], to, advice)
-}
-
-/// Like [`install`], but with only these packages, and none of their dependencies.
-pub(crate) fn install_only(
-    packages: &[CondaPackage<'_>],
-    to: &Path,
-    advice: &str,
-) -> Result<(), CommandFailure> {
-    create(packages, &["--no-deps"], to, advice)
-}
-
-/// The fastest client that is in `PATH`.
-pub(super) fn client() -> Option<&'static str> {
-    ["micromamba", "mamba", "conda"].into_iter().find(|client| has(client))
-}
-
-fn create(
-    packages: &[CondaPackage<'_>],
-    options: &[&str],
-    to: &Path,
-    advice: &str,
-) -> Result<(), CommandFailure> {
-    let specs: Vec<_> = packages.iter().map(ToString::to_string).collect();
-    let listed = specs.join(", ");
     let Some(client) = client() else {
         return Err(CommandFailure::new(format!(
-            "cannot install {listed} from conda-forge: put micromamba, mamba or conda into PATH, \
+            "cannot install {package} from conda-forge: put micromamba, mamba or conda into PATH, \
              or {advice}"
         )));
     };
-    println!("installing {listed} with {client}");
+    println!("installing {package} with {client}");
     let created = directory::create(to, |prefix| {
         let mut command = Command::new(client);
         command.args(["create", "--yes", "--quiet", "--prefix"]).arg(prefix);
         command.args(["--override-channels", "--channel", "conda-forge"]);
-        command.args(options).args(&specs);
+        command.arg(package.to_string());
         // A client locks its cache. With one cache for servers and one for tools, CI's tests never
         // wait for its checks, which run at the lowest priority.
         command.env("CONDA_PKGS_DIRS", to.with_file_name("conda-cache"));
         run_quietly(&mut command).map(drop)
     });
     created.map_err(|failure| CommandFailure::new(format!("{failure}\nOr {advice}")))
+}
+
+/// The fastest client that is in `PATH`.
+pub(super) fn client() -> Option<&'static str> {
+    ["micromamba", "mamba", "conda"].into_iter().find(|client| has(client))
 }

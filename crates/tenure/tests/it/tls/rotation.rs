@@ -74,7 +74,7 @@ fn replaced_certificates_cost_no_lock_no_wait_and_no_release() {
             let [holding, waiting] = [rotation.connect(), rotation.connect()];
             let options = LockOptions::new().ttl(LONG);
             let [lock, other] = ["rotated", "released"].map(|key| holding.lock(key));
-            let guard = lock.clone().with_options(options.clone()).acquire().unwrap();
+            let guard = lock.with_options(options.clone()).acquire().unwrap();
             let other = other.with_options(options).acquire().unwrap();
             thread::scope(|scope| {
                 let waiter = scope.spawn(|| waiting.lock("rotated").acquire_within(LIMIT));
