@@ -3,18 +3,17 @@
 No message repeats a text, since it may be a password or a token.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping
 from datetime import timedelta
-from typing import TypeAlias, TypedDict
+from typing import TypedDict
 
 from ._errors import Invalid
 
-Key: TypeAlias = str | bytes
-Seconds: TypeAlias = float | timedelta
-Check: TypeAlias = Callable[[str, object], object]
+# Public aliases are no `type` statements, which `isinstance` and `get_args` cannot see through.
+Key = str | bytes
+Seconds = float | timedelta
+type Check = Callable[[str, object], object]
 
 _MAX_COUNT = 2**32 - 1
 

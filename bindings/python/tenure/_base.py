@@ -1,12 +1,10 @@
 """The code that the blocking API and the asyncio API share. None of it waits."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 from contextvars import ContextVar
-from datetime import datetime, timezone
-from typing import TYPE_CHECKING, Any, Generic, Literal, NoReturn, TypeVar, cast
+from datetime import UTC, datetime
+from typing import TYPE_CHECKING, Any, Literal, NoReturn, cast
 
 from . import _arguments, _native, _signals
 from ._arguments import Key
@@ -15,8 +13,6 @@ from ._errors import Busy, Error, Lost, Unavailable
 from ._fencing_tokens import TokenCopies
 from ._logger import log
 from ._pickling import Rebuilt
-
-T = TypeVar("T")
 
 # The guard of the innermost function that runs under the decorator `locked`.
 current: ContextVar[LockHold] = ContextVar("tenure.current")
@@ -58,7 +54,7 @@ class NoContextManager:
         __aexit__ = __exit__
 
 
-class View(Generic[T]):
+class View[T]:
     """An attribute that wraps its guard.
 
     Unlike a property, it lets a subclass or a test assign that name. It is not cached, since the
@@ -221,7 +217,7 @@ class RunHold(LockHold):
         """The time that this run is for, however late it began; ``None`` for a named period."""
         if self._scheduled is None:
             return None
-        return datetime.fromtimestamp(self._scheduled, timezone.utc)
+        return datetime.fromtimestamp(self._scheduled, UTC)
 
     # `__bool__` lets type checkers tell a run from `Skipped`. At run time it must not be Python
     # code, in which a signal handler could raise between `if run:` and `with run:`.

@@ -1,7 +1,5 @@
 """How the engine wakes Python without taking the GIL: it writes a byte to a socket."""
 
-from __future__ import annotations
-
 import errno
 import os
 import socket

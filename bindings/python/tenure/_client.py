@@ -1,12 +1,10 @@
 """The client of the blocking API."""
 
-from __future__ import annotations
-
 import functools
 import inspect
 import logging
 from collections.abc import Callable, Iterable
-from typing import Literal, ParamSpec, TypeVar, overload
+from typing import Literal, Self, Unpack, overload
 
 from . import _arguments, _base, _decorator, _log, _logger, _wait
 from ._arguments import Key, Options, OptionsWithWait, Seconds
@@ -16,10 +14,6 @@ from ._locks import Election, Lock, LockSet, RwLock, Semaphore
 from ._records import Server
 from ._settings import ClientBase
 from ._task_key import KeyMaker, TaskKey
-from ._typing import Self, Unpack
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 
 class Client(ClientBase):
@@ -56,7 +50,7 @@ class Client(ClientBase):
         return election._from(self.election, key, **options)
 
     @overload
-    def locked(
+    def locked[**P, T](
         self,
         key: TaskKey,
         *,
@@ -66,7 +60,7 @@ class Client(ClientBase):
     ) -> Callable[[Callable[P, T]], Callable[P, T]]: ...
 
     @overload
-    def locked(
+    def locked[**P, T](
         self,
         key: TaskKey,
         *,
@@ -75,7 +69,7 @@ class Client(ClientBase):
         **options: Unpack[Options],
     ) -> Callable[[Callable[P, T]], Callable[P, T | None]]: ...
 
-    def locked(
+    def locked[**P, T](
         self,
         key: TaskKey,
         *,

@@ -1,7 +1,5 @@
 """Converts the commands and replies of ``guard.data``. The engine checks what they mean."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Any, NamedTuple
 

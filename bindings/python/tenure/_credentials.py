@@ -1,17 +1,14 @@
 """Credentials that rotate."""
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Callable
-from typing import TypeAlias
 
 from . import _arguments, _native
 from ._arguments import Seconds
 from ._errors import Invalid
 
 # The first two forms are those of redis-py's `CredentialProvider.get_credentials`.
-Credentials: TypeAlias = tuple[str] | tuple[str, str] | tuple[str, str, Seconds]
+Credentials = tuple[str] | tuple[str, str] | tuple[str, str, Seconds]
 
 
 def check(provider: object) -> None:

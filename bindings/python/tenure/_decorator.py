@@ -1,7 +1,5 @@
 """Checks for the decorator `locked`, which refuses a function whose body would run unlocked."""
 
-from __future__ import annotations
-
 import contextlib
 import inspect
 from collections.abc import AsyncIterator, Callable, Iterator

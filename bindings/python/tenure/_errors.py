@@ -1,14 +1,10 @@
 """The five kinds of failure."""
 
-from __future__ import annotations
-
-from typing import Literal, TypeAlias, cast
+from typing import Literal, cast
 
 from ._native import share_error
 
-LossReason: TypeAlias = Literal[
-    "expired", "paused", "gone", "taken", "max_hold", "released", "stopped"
-]
+LossReason = Literal["expired", "paused", "gone", "taken", "max_hold", "released", "stopped"]
 
 
 @share_error

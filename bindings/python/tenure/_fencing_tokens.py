@@ -1,7 +1,5 @@
 """The fencing tokens of a multi-lock."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 from typing import Any

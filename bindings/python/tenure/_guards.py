@@ -1,7 +1,5 @@
 """The guards of the blocking API."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from contextlib import AbstractContextManager
 from types import TracebackType

@@ -1,7 +1,5 @@
 """The locks of the blocking API."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -3,8 +3,6 @@
 The engine only keeps them in a buffer, since a handler needs the GIL and may block.
 """
 
-from __future__ import annotations
-
 import atexit
 import functools
 import os

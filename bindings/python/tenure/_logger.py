@@ -1,7 +1,5 @@
 """Writes to the logger ``tenure``, whose filters and handlers are the user's code."""
 
-from __future__ import annotations
-
 import logging
 import traceback
 from collections.abc import Mapping

@@ -3,8 +3,6 @@
 The engine only sums them up, since a hook needs the GIL and may block.
 """
 
-from __future__ import annotations
-
 import atexit
 import inspect
 import logging
@@ -12,17 +10,16 @@ import os
 import threading
 import time
 from collections.abc import Callable, Mapping
-from typing import TypeAlias
 
 from . import _arguments, _native, _service
 from ._bell import Bell
 from ._errors import Unavailable
 from ._logger import log
 
-MetricsHook: TypeAlias = Callable[[str, float, Mapping[str, str]], object]
+MetricsHook = Callable[[str, float, Mapping[str, str]], object]
 
 # A metric's name, its labels, and its values, each with how often it occurred.
-_Entry: TypeAlias = tuple[str, list[tuple[str, str]], list[tuple[float, int]]]
+type _Entry = tuple[str, list[tuple[str, str]], list[tuple[float, int]]]
 
 # The seconds between reports. Reporting each measurement at once would make every lock operation
 # compete for the GIL.

@@ -1,17 +1,12 @@
 from collections.abc import Callable
-from typing import Any, Generic, TypeVar, final
+from typing import Any, Self, final
 
-from typing_extensions import Self
-
-_E = TypeVar("_E", bound=Exception)
-_F = TypeVar("_F")
-_T_co = TypeVar("_T_co", covariant=True)
 _Record = dict[str, Any]
 
 FENCE_TABLE: str
 VERSION: str
 
-def share_error(kind: type[_E]) -> type[_E]: ...
+def share_error[E: Exception](kind: type[E]) -> type[E]: ...
 def set_log_level(lowest: int) -> None: ...
 def absolute(addresses: str, password_file: str | None) -> str: ...
 def unattended_services() -> list[Service]: ...
@@ -32,7 +27,7 @@ class Block:
     def __enter__(self) -> Self: ...
 
 # A descriptor class, which behaves as the method that it decorates.
-def Exit(function: _F) -> _F: ...
+def Exit[F](function: F) -> F: ...
 
 @final
 class Scope:
@@ -43,8 +38,8 @@ class Stopwatch:
     def elapsed(self) -> float: ...
 
 @final
-class Call(Generic[_T_co]):
-    def poll(self, bell: Bell, number: int | None = None) -> tuple[_T_co] | None: ...
+class Call[T]:
+    def poll(self, bell: Bell, number: int | None = None) -> tuple[T] | None: ...
     def cancel(self) -> None: ...
 
 @final

@@ -1,13 +1,10 @@
 """When a job is due."""
 
-from __future__ import annotations
-
-from typing import TypedDict
+from typing import TypedDict, Unpack
 
 from . import _arguments, _native
 from ._arguments import Seconds
 from ._pickling import Rebuilt
-from ._typing import Unpack
 
 
 class PeriodOptions(TypedDict, total=False):

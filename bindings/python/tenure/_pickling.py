@@ -1,12 +1,8 @@
 """Pickles objects as their settings."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable
-from typing import Any
-
-from ._typing import Self
+from typing import Any, Self
 
 
 class Shared:

@@ -1,7 +1,5 @@
 """The result types of calls such as ``inspect`` and ``ping``. Times are in seconds."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any, Literal
 

@@ -1,7 +1,5 @@
 """Reads the settings of a client of redis-py or valkey-py, without importing that package."""
 
-from __future__ import annotations
-
 import codecs
 import inspect
 import os

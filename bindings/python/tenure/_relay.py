@@ -1,7 +1,5 @@
 """Lets any number of threads or greenlets wait on one socket pair (two descriptors)."""
 
-from __future__ import annotations
-
 import _thread
 import importlib
 import socket

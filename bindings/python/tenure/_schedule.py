@@ -1,7 +1,5 @@
 """What the blocking and the asyncio `ScheduledJob` have in common."""
 
-from __future__ import annotations
-
 import inspect
 import logging
 from types import FunctionType, MethodType

@@ -1,13 +1,11 @@
 """A job that keeps its own schedule, in a thread."""
 
-from __future__ import annotations
-
 import atexit
 import inspect
 import os
 import threading
 from collections.abc import Callable
-from typing import Any
+from typing import Any, Self
 
 from . import _arguments, _schedule, _signals, _wait
 from ._arguments import Seconds
@@ -15,7 +13,6 @@ from ._errors import Closed
 from ._guards import Run
 from ._locks import Lock
 from ._period import Period
-from ._typing import Self
 
 _NEEDS_ASYNCIO = "work: an async function needs a tenure.asyncio.ScheduledJob"
 

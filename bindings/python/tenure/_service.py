@@ -1,7 +1,5 @@
 """Python threads that log events and fetch credentials, since engines never call Python."""
 
-from __future__ import annotations
-
 import _thread
 import sys
 import threading
@@ -27,7 +25,7 @@ def start(service: _native.Service, name: str, work: Callable[[], None]) -> None
 
 def start_thread(name: str, run: Callable[..., None], *arguments: object) -> None:
     """Starts a thread that does not delay the exit. Raises `RuntimeError` if it cannot."""
-    # Python 3.12 refuses by itself. Earlier versions would wait forever for the thread to begin.
+    # Python refuses a real thread by itself, but gevent does not refuse a greenlet.
     if sys.is_finalizing():
         raise RuntimeError("no thread can start while the interpreter ends")
     if _thread.start_new_thread.__module__ == "_thread":

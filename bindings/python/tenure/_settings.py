@@ -1,11 +1,9 @@
 """The settings of a client, in both APIs."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Any, Literal
+from typing import Any, Literal, Self, Unpack
 from urllib.parse import quote
 
 from . import _arguments, _credentials, _native, _redis_py
@@ -14,7 +12,6 @@ from ._codec import DEFAULT, Codec, ExplicitCodec
 from ._credentials import Credentials
 from ._errors import Invalid
 from ._pickling import Shared
-from ._typing import Self, Unpack
 
 # Matches the comma between two addresses in the engine's syntax. Other commas belong to an address.
 _SEPARATOR = re.compile(r",(?=[a-z+-]+://|local:(?:,|$))")

@@ -1,7 +1,5 @@
 """Tells the exception of a signal handler from one of the work that the handler has interrupted."""
 
-from __future__ import annotations
-
 import inspect
 import itertools
 import signal

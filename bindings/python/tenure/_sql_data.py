@@ -1,7 +1,5 @@
 """Finds out how to run SQL on what the user has passed, without importing its package."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import inspect

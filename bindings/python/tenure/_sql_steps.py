@@ -1,15 +1,13 @@
 """Runs the SQL statements that fence a transaction. The engine chooses and checks them."""
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Awaitable, Callable, Mapping
-from typing import Any, TypeAlias
+from typing import Any
 
 from . import _native
 
 # Runs one statement. Returns its rows or a cursor, or an awaitable of these.
-RunSql: TypeAlias = Callable[[str], object]
+type RunSql = Callable[[str], object]
 
 # How deep `first_value` descends: through the rows, a row and a value, with room for a wrapper.
 _MAX_DEPTH = 4
@@ -85,6 +83,6 @@ def first_value(rows: Any) -> int | None:
             value = next(iter(value), None)
     try:
         number = int(value)
-    except (TypeError, ValueError, OverflowError):
+    except TypeError, ValueError, OverflowError:
         return None
     return number if abs(number) < 2**63 else None

@@ -1,7 +1,5 @@
 """Fences SQLAlchemy's sessions and connections. It imports SQLAlchemy only when used."""
 
-from __future__ import annotations
-
 import collections
 import contextlib
 from typing import Any

@@ -1,7 +1,5 @@
 """Builds the lock's key for a decorated function from the arguments of each call."""
 
-from __future__ import annotations
-
 import contextlib
 import gc
 import inspect
@@ -10,14 +8,13 @@ import string
 from collections.abc import Callable, Iterator, Mapping
 from numbers import Number
 from types import FunctionType, ModuleType
-from typing import TypeAlias
 from uuid import UUID
 
 from . import _arguments, _wrappers
 from ._arguments import Key
 from ._errors import Invalid
 
-TaskKey: TypeAlias = Key | Callable[..., Key]
+TaskKey = Key | Callable[..., Key]
 
 _FORMATTER = string.Formatter()
 
@@ -42,12 +39,12 @@ class KeyMaker:
         if callable(key):
             # Some built-in functions have no signature.
             with contextlib.suppress(ValueError):
-                self._signature = inspect.signature(key)
+                self._signature = _wrappers.signature(key)
             self._names = set(self._signature.parameters)
         elif not isinstance(key, bytes):
             self._names = _parameters_in(_arguments.text("key", key))
             if self._names:
-                self._signature = inspect.signature(function)
+                self._signature = _wrappers.signature(function)
             if unknown := self._names - self._signature.parameters.keys():
                 raise Invalid(
                     f"key: the function has no parameter for {{{min(unknown)}}}; {_BRACES}"

@@ -3,8 +3,6 @@
 With binds or its own ``get_bind``, a session has a transaction on each of several connections.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Sends guarded reads and commits, which the engine builds, through the user's client."""
 
-from __future__ import annotations
-
 import functools
 import importlib
 import re
@@ -87,7 +85,7 @@ def _client_classes(module: str, name: str) -> tuple[type, type]:
     try:
         imported = importlib.import_module(module)
         return getattr(imported, name), getattr(imported, f"{name}Cluster")
-    except (ImportError, AttributeError):
+    except ImportError, AttributeError:
         needed = "redis-py 4.3 or later, or valkey-py 6 or later"
         raise TypeError(f"redis: read and commit need {needed}; upgrade that package") from None
 

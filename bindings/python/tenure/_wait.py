@@ -3,8 +3,6 @@
 It waits in Python's own ``recv``, which Ctrl-C interrupts and gevent replaces.
 """
 
-from __future__ import annotations
-
 import collections
 import itertools
 import os
@@ -12,14 +10,10 @@ import socket
 import threading
 import weakref
 from collections.abc import Callable
-from typing import TypeVar
 
 from . import _log, _native
 from ._bell import Bell
 from ._relay import Relay
-
-T = TypeVar("T")
-G = TypeVar("G")
 
 # The maximum number of waiters with their own `Bell` (a wake-up socket pair). That is the fastest
 # way to wake a waiter, but takes two file descriptors, so further waiters share a `Relay`.
@@ -71,12 +65,14 @@ class _Bells:
 _bells: collections.defaultdict[int, _Bells] = collections.defaultdict(_Bells)
 
 
-def wait(call: _native.Call[T], timeout: float | None = None) -> T:
+def wait[T](call: _native.Call[T], timeout: float | None = None) -> T:
     """Returns the call's result. Any exception, such as `TimeIsUp`, cancels the call."""
     return grant(call, unchanged, timeout)
 
 
-def grant(call: _native.Call[T], make_guard: Callable[[T], G], timeout: float | None = None) -> G:
+def grant[T, G](
+    call: _native.Call[T], make_guard: Callable[[T], G], timeout: float | None = None
+) -> G:
     """Like `wait`. An exception before the caller has its guard also releases the lock."""
     answer = None
     try:
@@ -107,11 +103,11 @@ def grant(call: _native.Call[T], make_guard: Callable[[T], G], timeout: float | 
         raise
 
 
-def unchanged(result: T) -> T:
+def unchanged[T](result: T) -> T:
     return result
 
 
-def undo(call: _native.Call[T], answer: tuple[object] | None) -> None:
+def undo[T](call: _native.Call[T], answer: tuple[object] | None) -> None:
     """Cancels a call, and releases any lock in ``answer``, which a traceback would keep held."""
     call.cancel()
     match answer:

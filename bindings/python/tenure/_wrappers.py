@@ -5,11 +5,10 @@ as a connection, before the caller's. The shift shows only when the wrapped func
 a `Check` is put between that function and its wrapper.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import inspect
+from annotationlib import Format
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextvars import ContextVar
 from dataclasses import dataclass
@@ -20,6 +19,11 @@ ADVICE = (
     "pass it by keyword, or give `locked` a function that takes the caller's arguments "
     "and returns the key"
 )
+
+
+def signature(function: Callable[..., object]) -> inspect.Signature:
+    """Like `inspect.signature`, but an annotation may name what only type checkers import."""
+    return inspect.signature(function, annotation_format=Format.FORWARDREF)
 
 
 @dataclass(frozen=True)
@@ -81,7 +85,7 @@ class Check:
 
     def __init__(self, function: Callable[..., object]) -> None:
         object.__setattr__(self, "_function", function)
-        object.__setattr__(self, "_signature", inspect.signature(function))
+        object.__setattr__(self, "_signature", signature(function))
 
     def __call__(self, /, *args: object, **kwargs: object) -> object:
         for check, assumption in _assumptions.get():

@@ -5,7 +5,7 @@ import signal
 import sys
 import threading
 import types
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 import pytest
 
@@ -37,7 +37,7 @@ def instance(recipe, fails):
 
     It prints the start of a report, the end of a tick, and the end of the scheduler.
     """
-    from datetime import datetime, timedelta, timezone
+    from datetime import datetime, timedelta
 
     from apscheduler import events
 
@@ -48,7 +48,7 @@ def instance(recipe, fails):
         os.write(1, f"{line}\n".encode())
 
     def send_report(run):
-        next_tick = job.trigger.get_next_fire_time(None, datetime.now(timezone.utc))
+        next_tick = job.trigger.get_next_fire_time(None, datetime.now(UTC))
         assert run.scheduled + timedelta(days=1) == next_tick
         say("started")
         may_finish.acquire()
@@ -65,7 +65,7 @@ def instance(recipe, fails):
     scheduler.add_listener(lambda _: say("stopping"), events.EVENT_SCHEDULER_SHUTDOWN)
     stopping = threading.Thread(target=page["shut_down"])
     orders = {
-        "tick": lambda: job.modify(next_run_time=datetime.now(timezone.utc)),
+        "tick": lambda: job.modify(next_run_time=datetime.now(UTC)),
         "finish": may_finish.release,
         "stop": stopping.start,
     }
@@ -88,7 +88,7 @@ def stop(program):
 def recipe(url, key):
     """The recipe, with the test's server, key and time."""
     # Half a day away, so that no period ends during the test.
-    hour = (datetime.now(timezone.utc).hour + 12) % 24
+    hour = (datetime.now(UTC).hour + 12) % 24
     (recipe,) = [code for code in snippets("docs/job-schedulers.md") if "apscheduler" in code]
     recipe = recipe.replace('"redis://127.0.0.1:6379"', f"{url!r}, **{OPTIONS!r}")
     recipe = recipe.replace("nightly-report", key)

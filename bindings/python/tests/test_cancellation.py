@@ -22,8 +22,7 @@ async def queued(server, key, work):
 async def assert_not_cancelled():
     """No cancellation is left over, for the next await or for an outer timeout."""
     await asyncio.sleep(0)
-    if sys.version_info >= (3, 11):
-        assert asyncio.current_task().cancelling() == 0
+    assert asyncio.current_task().cancelling() == 0
 
 
 async def test_a_cancelled_wait_leaves_the_queue(aio, rival, server, key):
@@ -161,7 +160,7 @@ async def test_a_release_inside_the_block_cancels_nothing(aio, key):
 
 async def test_wait_for_ends_a_wait_or_returns_the_guard(aio, rival, server, key):
     with rival.lock(key).acquire():
-        with pytest.raises(asyncio.TimeoutError):
+        with pytest.raises(TimeoutError):
             await asyncio.wait_for(aio.lock(key).acquire(), 0.02)
         await aio.lock(key).inspect()
         server.await_waiters(key, 0)
@@ -169,51 +168,51 @@ async def test_wait_for_ends_a_wait_or_returns_the_guard(aio, rival, server, key
         assert server.get(key) == guard.token
 
 
-# Python 3.10 has no timeout and no TaskGroup, and does not count cancellations.
-if sys.version_info >= (3, 11):
-
-    async def test_a_cancellation_from_outside_is_not_hidden_by_a_loss(aio, server, key):
-        async def work():
-            async with aio.lock(key).acquire():
-                server.delete(key)
-                try:
-                    await forever()
-                except asyncio.CancelledError:
-                    asyncio.current_task().cancel()
-                    await forever()
-
-        with pytest.raises(asyncio.CancelledError):
-            await asyncio.create_task(work())
-
-    async def test_a_timeout_around_a_block_releases_the_lock(aio, server, key):
-        with pytest.raises(TimeoutError):
-            async with asyncio.timeout(None) as timeout, aio.lock(key).acquire():
-                timeout.reschedule(0)
+async def test_a_cancellation_from_outside_is_not_hidden_by_a_loss(aio, server, key):
+    async def work():
+        async with aio.lock(key).acquire():
+            server.delete(key)
+            try:
                 await forever()
-        assert server.is_clean(key)
-        await assert_not_cancelled()
-
-    async def test_a_timeout_inside_a_block_does_not_hide_a_loss(aio, server, key):
-        with pytest.raises(tenure.Lost):
-            async with aio.lock(key).acquire(), asyncio.timeout(TTL):
-                server.delete(key)
+            except asyncio.CancelledError:
+                asyncio.current_task().cancel()
                 await forever()
 
-    async def test_a_loss_ends_a_task_group_with_its_holders_and_waiters(aio, server, key):
-        other = f"{key}:other"
+    with pytest.raises(asyncio.CancelledError):
+        await asyncio.create_task(work())
 
-        async def hold(key):
-            async with aio.lock(key).acquire():
-                await forever()
 
-        with pytest.raises(Exception) as raised:
-            async with asyncio.TaskGroup() as group:
-                for one in [key, other, other]:
-                    group.create_task(hold(one))
-                await eventually(lambda: server.exists(key) and server.waiters(other))
-                server.delete(key)
-        assert [type(error) for error in raised.value.exceptions] == [tenure.Lost]
-        until(lambda: server.is_clean(other))
+async def test_a_timeout_around_a_block_releases_the_lock(aio, server, key):
+    with pytest.raises(TimeoutError):
+        async with asyncio.timeout(None) as timeout, aio.lock(key).acquire():
+            timeout.reschedule(0)
+            await forever()
+    assert server.is_clean(key)
+    await assert_not_cancelled()
+
+
+async def test_a_timeout_inside_a_block_does_not_hide_a_loss(aio, server, key):
+    with pytest.raises(tenure.Lost):
+        async with aio.lock(key).acquire(), asyncio.timeout(TTL):
+            server.delete(key)
+            await forever()
+
+
+async def test_a_loss_ends_a_task_group_with_its_holders_and_waiters(aio, server, key):
+    other = f"{key}:other"
+
+    async def hold(key):
+        async with aio.lock(key).acquire():
+            await forever()
+
+    with pytest.raises(ExceptionGroup) as raised:
+        async with asyncio.TaskGroup() as group:
+            for one in [key, other, other]:
+                group.create_task(hold(one))
+            await eventually(lambda: server.exists(key) and server.waiters(other))
+            server.delete(key)
+    assert [type(error) for error in raised.value.exceptions] == [tenure.Lost]
+    until(lambda: server.is_clean(other))
 
 
 async def test_a_job_that_is_cancelled_before_it_has_its_run_stays_due(proxy, rival, key):

@@ -39,6 +39,25 @@ async def test_an_async_function_runs_under_its_lock(aio, server, key):
     assert server.is_clean(f"{key}:7")
 
 
+@pytest.mark.parametrize("by_function", [False, True])
+@pytest.mark.parametrize("is_wrapped", [False, True])
+def test_annotations_may_name_what_only_type_checkers_import(
+    blocking, key, by_function, is_wrapped
+):
+    def key_of(order: Order):  # noqa: F821
+        return f"{key}:{order}"
+
+    def ship(order: Order) -> orders.Receipt:  # noqa: F821
+        return tenure.current_guard().key
+
+    @functools.wraps(ship)
+    def wrapper(*args):
+        return ship(*args)
+
+    locked = blocking.locked(key_of if by_function else key + ":{order}")
+    assert locked(wrapper if is_wrapped else ship)(7) == f"{key}:7"
+
+
 def test_current_guard_is_that_of_the_innermost_function(blocking, key):
     @blocking.locked(key.encode() + b"{inner}")
     def inner():

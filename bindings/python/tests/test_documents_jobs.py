@@ -3,7 +3,7 @@
 import asyncio
 import signal
 import socket
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
 import pytest
 
@@ -87,7 +87,7 @@ MODELS = "import django.contrib.contenttypes.models"
 def write_page(tmp_path, url, blocking, key):
     """Writes the snippet that has some text into a file. Its job has failed, so a retry is due."""
     # Half a day away, so that no period ends during the test.
-    cron = f"0 {(datetime.now(timezone.utc).hour + 12) % 24} * * *"
+    cron = f"0 {(datetime.now(UTC).hour + 12) % 24} * * *"
     blocking.lock(key).once(tenure.Period.cron(cron, "UTC")).fail()
 
     def write_page(name, text, imports=""):
@@ -132,7 +132,7 @@ def test_several_jobs_stop_together(write_page, programs, tmp_path, blocking, se
     write_page("service.py", "stop(wait=False)")
     (tmp_path / "reports.py").write_text(TWO_JOBS)
     # The cleanup has just missed its time, and waits for its lock.
-    missed = datetime.now(timezone.utc) - timedelta(minutes=1)
+    missed = datetime.now(UTC) - timedelta(minutes=1)
     cron = f"{missed.minute} {missed.hour} * * *"
     cleanup = f"{key}:cleanup"
     server.set(f"{{{cleanup}}}:tenure.run.cron", f"7 0 1 succeeded 5 - other 60000000 UTC {cron}")

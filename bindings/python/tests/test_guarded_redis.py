@@ -459,8 +459,7 @@ async def test_a_cancelled_commit_does_not_run_after_the_release(aio, server, pr
     def refusals():
         return server.info("errorstats").get("errorstat_NOTHELD", {"count": 0})["count"]
 
-    # With a timeout, redis-py sends inside `wait_for`, which may drop a cancellation before 3.12.
-    async with redis.asyncio.Redis.from_url(proxy.url, socket_timeout=None) as r:
+    async with redis.asyncio.Redis.from_url(proxy.url) as r:
         selling = asyncio.create_task(sell(r))
         await eventually(lambda: b"tenure.commit." in proxy.requests)
         selling.cancel()

@@ -1,6 +1,6 @@
 """Jobs that run once in a period."""
 
-from datetime import date, timedelta, timezone
+from datetime import UTC, date, timedelta
 
 import pytest
 
@@ -79,7 +79,7 @@ def test_keep_is_how_long_the_record_stays(client, server, key):
 def test_a_run_knows_the_time_that_it_is_for(client, server, key):
     hourly = Period.every(timedelta(hours=1), delayed_by=timedelta(days=1))
     with client.lock(key).once(hourly) as run:
-        assert run.scheduled.tzinfo == timezone.utc
+        assert run.scheduled.tzinfo == UTC
         assert (run.scheduled.minute, run.scheduled.second) == (0, 0)
         assert 23 * 3600 < server.time()[0] - run.scheduled.timestamp() < 25 * 3600
 

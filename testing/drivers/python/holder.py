@@ -62,7 +62,7 @@ class Worker:
             except tenure.Error as error:
                 self._record("Error", text=str(error))
                 await asyncio.sleep(RETRY)
-            except asyncio.TimeoutError:
+            except TimeoutError:
                 pass
             if turn.wait is not None:
                 self._record("Cancel")
@@ -82,11 +82,11 @@ class Worker:
             if turn.style == "OneStep":
                 await asyncio.sleep(step)
                 continue
-            with suppress(asyncio.TimeoutError):
+            with suppress(TimeoutError):
                 await asyncio.wait_for(guard.lost(), step)
                 break
             if turn.style == "Extend" and (left := guard.valid_for() or 0) < ttl / 2:
-                with suppress(tenure.Error, asyncio.TimeoutError):
+                with suppress(tenure.Error, TimeoutError):
                     await asyncio.wait_for(guard.extend(ttl), left)
             if (latest := end_of_validity(guard)) > valid_until + STEP * 1e6:
                 valid_until = latest
@@ -112,7 +112,7 @@ class Worker:
         try:
             reading = guard.data.read("GET", f"{turn.key}:fenced")
             count = await asyncio.wait_for(reading, counter_limit(turn))
-        except (tenure.Error, asyncio.TimeoutError) as error:
+        except (tenure.Error, TimeoutError) as error:
             self._audit(turn, "Error", text=str(error))
             return None
         return int(count or 0)
@@ -129,7 +129,7 @@ class Worker:
             writes.append(("SADD", f"{turn.key}:commits", token))
         try:
             await asyncio.wait_for(guard.data.commit(writes), counter_limit(turn))
-        except (tenure.Error, asyncio.TimeoutError) as error:
+        except (tenure.Error, TimeoutError) as error:
             self._audit(turn, "Error", text=str(error))
         else:
             self._audit(turn, "Commit", key=turn.key, token=token)
@@ -216,7 +216,7 @@ async def main() -> None:
                     running.append(asyncio.create_task(Worker(len(running)).work(turns)))
     over.set()
     # The history shows which waits are still open.
-    with suppress(asyncio.TimeoutError):
+    with suppress(TimeoutError):
         await asyncio.wait_for(asyncio.gather(*running), LAST_WAITS)
 
 

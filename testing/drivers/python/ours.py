@@ -10,7 +10,7 @@ import threading
 from collections import defaultdict, deque
 from collections.abc import Callable
 from concurrent.futures import Future
-from typing import Generic, NoReturn, TypeVar
+from typing import NoReturn
 
 import tenure
 import tenure.asyncio
@@ -18,11 +18,8 @@ from features import Feature
 from sale import Item, NotSold, Sale
 from turns import Loop
 
-L = TypeVar("L", tenure.Lock, tenure.asyncio.Lock)
-G = TypeVar("G", tenure.Guard, tenure.asyncio.Guard)
 
-
-class Program(Generic[L, G]):
+class Program[L: (tenure.Lock, tenure.asyncio.Lock), G: (tenure.Guard, tenure.asyncio.Guard)]:
     """What both programs keep between orders, and the orders that never wait."""
 
     def __init__(self, new_lock: Callable[..., L], ttl: float) -> None:

@@ -5,17 +5,13 @@ import itertools
 import secrets
 import time
 from collections.abc import Awaitable, Callable
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 
 class Held(Protocol):
     """A lock that a caller holds."""
 
     def release(self) -> Awaitable[object]: ...
-
-
-H = TypeVar("H", bound=Held)
-T = TypeVar("T")
 
 
 class NotSold(Exception):
@@ -35,13 +31,13 @@ class Item:
 Submit = Callable[[Item, str], Awaitable[bool]]
 
 
-class Seller(Protocol[H]):
+class Seller[H: Held](Protocol):
     """The calls of one library."""
 
-    async def acquire_for(self, sale: "Sale", item: Item) -> H | None:
+    async def acquire_for(self, sale: Sale, item: Item) -> H | None:
         """Returns `None` if the lock was busy for the whole wait."""
 
-    async def deduct(self, sale: "Sale", item: Item, held: H, order_id: str, /) -> None:
+    async def deduct(self, sale: Sale, item: Item, held: H, order_id: str, /) -> None:
         """Sells one item."""
 
 
@@ -66,7 +62,7 @@ class Sale:
         self._longest = 0.0
         self._all = 0
 
-    async def run(self, seller: Seller[H], failure: type[Exception]) -> str:
+    async def run[H: Held](self, seller: Seller[H], failure: type[Exception]) -> str:
         """Returns the answer, when the last call has ended."""
         if self.is_batched:
             raise ValueError("this library has no batches")
@@ -92,7 +88,7 @@ class Sale:
         while time.monotonic() < self._end:
             try:
                 self._count(await buy(next(items)))
-            except (failure, NotSold):
+            except failure, NotSold:
                 self._unknown += 1
 
     def _count(self, is_served: bool) -> None:
@@ -102,7 +98,7 @@ class Sale:
         else:
             self._timeouts += int(self._is_measuring())
 
-    async def _buy(self, seller: Seller[H], item: Item) -> bool:
+    async def _buy[H: Held](self, seller: Seller[H], item: Item) -> bool:
         held = await self._timed(seller.acquire_for(self, item))
         if held is None:
             return False
@@ -115,7 +111,7 @@ class Sale:
             await held.release()
         return True
 
-    async def _timed(self, wait: Awaitable[T]) -> T:
+    async def _timed[T](self, wait: Awaitable[T]) -> T:
         asked = time.monotonic()
         try:
             return await wait

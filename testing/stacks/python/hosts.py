@@ -11,8 +11,6 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-import tenure
-
 HERE = str(Path(__file__).parent)
 
 # Each worker serves two calls, so most come from workers that have replaced others.
@@ -43,13 +41,16 @@ def check_holds(holds: list[str]) -> None:
 
 
 def uwsgi() -> None:
-    """Debian's has no threads by default, and forks without Python's hooks."""
+    """By default, it forks without Python's hooks."""
     listener = socket.create_server(("127.0.0.1", 0))
-    command = ["uwsgi_python3", "--master", "--processes=2", "--module=hosted"]
+    command = [
+        str(Path(sys.executable).with_name("pyuwsgi")),
+        "--master",
+        "--processes=2",
+        "--module=hosted",
+    ]
     command += ["--max-requests=2", "--min-worker-lifetime=0"]
     command += [f"--http-socket=fd://{listener.fileno()}"]
-    # Debian's interpreter finds the packages of the virtual environment there.
-    command += [f"--pythonpath={Path(tenure.__file__).parents[1]}"]
 
     def get() -> str:
         connection = http.client.HTTPConnection(*listener.getsockname())

@@ -1,24 +1,17 @@
 """Serves the orders that wait for a lock in one event loop in batches, with one hold each."""
 
-from __future__ import annotations
-
 import asyncio
 import contextvars
 import weakref
 from collections import OrderedDict
 from collections.abc import Awaitable, Callable, Hashable, Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import Generic, TypeAlias, TypeVar
 
 from .. import _arguments
 from .._arguments import Seconds
 from .._errors import Busy, Closed, Error, Invalid, Lost, Refused, Unavailable
 from ._guards import Guard
 from ._locks import Lock
-
-K = TypeVar("K", bound=Hashable)
-T = TypeVar("T")
-R = TypeVar("R")
 
 # The exception classes that are passed on unchanged to a caller whose order has reached the work.
 # Any other class would wrongly tell the caller that its order was not run.
@@ -42,7 +35,7 @@ class BatchError(Error):
     __module__ = "tenure.asyncio"
 
 
-class Batcher(Generic[K, T, R]):
+class Batcher[K: Hashable, T, R]:
     """Serves many orders with one hold of a lock::
 
         async def sell_all(guard, sku, orders):     # {ID: order} -> {ID: result}
@@ -212,7 +205,7 @@ class Batcher(Generic[K, T, R]):
 
 
 @dataclass(eq=False)
-class _Call(Generic[T, R]):
+class _Call[T, R]:
     """One call of `submit`."""
 
     order_id: str
@@ -244,7 +237,7 @@ class _Call(Generic[T, R]):
             self.reply.set_exception(error)
 
 
-class _Batch(Generic[T, R]):
+class _Batch[T, R]:
     """One acquisition of the lock, and the calls that it serves."""
 
     def __init__(
@@ -318,7 +311,7 @@ class _Batch(Generic[T, R]):
 
 # The waiting batches of one key, as an ordered set. Removal must be cheap, since thousands of
 # batches may leave at once, in any order.
-_Queue: TypeAlias = OrderedDict[_Batch[T, R], None]
+type _Queue[T, R] = OrderedDict[_Batch[T, R], None]
 
 
 def _positive_wait(wait: Seconds) -> float:

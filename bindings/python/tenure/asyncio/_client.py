@@ -1,12 +1,10 @@
 """The client of the asyncio API."""
 
-from __future__ import annotations
-
 import functools
 import inspect
 import logging
 from collections.abc import Callable, Coroutine, Iterable
-from typing import Any, Literal, ParamSpec, TypeVar, overload
+from typing import Any, Literal, Self, Unpack, overload
 
 from .. import _arguments, _base, _decorator, _log, _logger
 from .._arguments import Key, Options, OptionsWithWait, Seconds
@@ -14,13 +12,9 @@ from .._errors import Busy, Error
 from .._records import Server
 from .._settings import ClientBase
 from .._task_key import KeyMaker, TaskKey
-from .._typing import Self, Unpack
 from . import _wait
 from ._guards import Guard
 from ._locks import Election, Lock, LockSet, RwLock, Semaphore
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 
 class Client(ClientBase):
@@ -57,7 +51,7 @@ class Client(ClientBase):
         return election._from(self.election, key, **options)
 
     @overload
-    def locked(
+    def locked[**P, T](
         self,
         key: TaskKey,
         *,
@@ -68,7 +62,7 @@ class Client(ClientBase):
     ) -> Callable[[Callable[P, Coroutine[Any, Any, T]]], Callable[P, Coroutine[Any, Any, T]]]: ...
 
     @overload
-    def locked(
+    def locked[**P, T](
         self,
         key: TaskKey,
         *,
@@ -80,7 +74,7 @@ class Client(ClientBase):
         [Callable[P, Coroutine[Any, Any, T]]], Callable[P, Coroutine[Any, Any, T | None]]
     ]: ...
 
-    def locked(
+    def locked[**P, T](
         self,
         key: TaskKey,
         *,

@@ -1,16 +1,13 @@
 """Follows a guard's commits, so that its end reports no success for one that nobody has awaited."""
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import inspect
 from collections.abc import Awaitable, Callable, Coroutine
 from types import FunctionType, MethodType
-from typing import Any, TypeAlias, TypeVar, cast
+from typing import Any, cast
 
-Method: TypeAlias = Callable[..., Coroutine[Any, Any, None]]
-M = TypeVar("M", bound=Method)
+type Method = Callable[..., Coroutine[Any, Any, None]]
 
 # How many commits in a row the end of a hold waits for. Without a limit, a forgotten loop that
 # commits until it is refused would keep the lock forever.
@@ -173,6 +170,6 @@ class _Tracked:
         return commits.track(functools.partial(self._method, data, *args))
 
 
-def tracked(method: M) -> M:
+def tracked[M: Method](method: M) -> M:
     """Decorates the method of ``guard.data`` that commits."""
     return cast(M, _Tracked(method))

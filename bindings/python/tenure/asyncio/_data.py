@@ -1,12 +1,10 @@
 """Guarded reads, commits and fences over async clients."""
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import inspect
 from collections.abc import Awaitable, Callable, Coroutine, Generator, Iterable
-from typing import Any, NoReturn, TypeAlias
+from typing import Any, NoReturn
 
 from .. import _native, _sql_data, _sql_steps
 from .._user_client import CommitBase, Connection, error_line, judge_commit, with_none
@@ -14,7 +12,7 @@ from ._wait import wait
 
 # The type of a guard's `_to_the_end`, which awaits a guarded call and postpones the cancellation
 # that a lost lease would cause.
-Runner: TypeAlias = Callable[[Coroutine[Any, Any, None]], Coroutine[Any, Any, None]]
+type Runner = Callable[[Coroutine[Any, Any, None]], Coroutine[Any, Any, None]]
 
 
 async def read(held: _native.Held, client: object, command: Iterable[object]) -> Any:
@@ -139,7 +137,7 @@ async def _settled(value: Any) -> Any:
 class Done(Coroutine[Any, Any, None]):
     """A coroutine that has nothing left to do, and so need not be awaited."""
 
-    def __await__(self) -> Generator[Any, None, None]:
+    def __await__(self) -> Generator[Any]:
         yield from ()
 
     def send(self, value: Any) -> NoReturn:

@@ -1,23 +1,18 @@
 """The guards of the asyncio API."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Coroutine, Generator, Iterable, Sequence
 from contextlib import AbstractAsyncContextManager, suppress
 from types import TracebackType
-from typing import Any, Generic, TypeVar
+from typing import Any, Self
 
 from .. import _arguments, _base, _native
 from .._arguments import Seconds
 from .._errors import Error, Lost, Refused
-from .._typing import Self
 from . import _data
 from ._commits import Commits, tracked
 from ._wait import wait
 from ._watch import LossWatch
-
-T = TypeVar("T")
 
 
 class Data:
@@ -219,7 +214,7 @@ class _Block(_base.Hold, _native.AsyncBlock):
 
         return fence()
 
-    async def _to_the_end(self, call: Awaitable[T]) -> T:
+    async def _to_the_end[T](self, call: Awaitable[T]) -> T:
         """Awaits a guarded call, and postpones the cancellation that a loss would cause.
 
         The call can then report its own outcome, which says more than a cancellation.
@@ -377,10 +372,7 @@ class Run(_Block, _base.RunHold):
             await wait(call)
 
 
-G = TypeVar("G", bound=_Block)
-
-
-class Acquiring(Coroutine[Any, Any, G], Generic[G]):
+class Acquiring[G: _Block](Coroutine[Any, Any, G]):
     """An acquisition. Use it with ``async with``, or await it for the guard."""
 
     __module__ = "tenure.asyncio"

@@ -1,7 +1,5 @@
 """The locks of the asyncio API."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from typing import Any
 

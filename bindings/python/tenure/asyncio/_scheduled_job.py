@@ -1,18 +1,15 @@
 """A job that keeps its own schedule, in a task."""
 
-from __future__ import annotations
-
 import asyncio
 import contextvars
 import inspect
 from collections.abc import Awaitable, Callable
-from typing import Any
+from typing import Any, Self
 
 from .. import _arguments, _native, _schedule
 from .._arguments import Seconds
 from .._errors import Closed
 from .._period import Period
-from .._typing import Self
 from . import _wait
 from ._guards import Run
 from ._locks import Lock

@@ -1,20 +1,14 @@
 """Waits for a call in an event loop, which polls the call itself."""
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import itertools
 import weakref
 from collections.abc import Awaitable, Callable
-from typing import TypeVar
 
 from .. import _log, _native
 from .._bell import Bell
 from .._wait import unchanged, undo
-
-T = TypeVar("T")
-G = TypeVar("G")
 
 numbers = itertools.count()
 
@@ -97,12 +91,12 @@ def bell_of(loop: asyncio.AbstractEventLoop) -> LoopBell:
     return bell
 
 
-def wait(call: _native.Call[T]) -> Awaitable[T]:
+def wait[T](call: _native.Call[T]) -> Awaitable[T]:
     """Returns the call's result. Cancelling the task cancels the call."""
     return grant(call, unchanged)
 
 
-async def grant(call: _native.Call[T], make_guard: Callable[[T], G]) -> G:
+async def grant[T, G](call: _native.Call[T], make_guard: Callable[[T], G]) -> G:
     """Like `wait`. An exception before the caller has its guard also releases the lock.
 
     Only this task polls, so no result can arrive after the task has stopped waiting for it.

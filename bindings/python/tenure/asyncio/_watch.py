@@ -1,17 +1,11 @@
 """Cancels a block when its lease is lost."""
 
-from __future__ import annotations
-
 import asyncio
-import sys
 from collections.abc import Awaitable
-from typing import TypeVar
 
 from .. import _native
 from .._errors import Lost
 from ._wait import bell_of, numbers
-
-T = TypeVar("T")
 
 # How many seconds a pending guarded call may postpone the task's cancellation after a loss. The
 # limit is needed since the call's server may never answer.
@@ -33,16 +27,14 @@ class LossWatch:
         self.loss: Lost | None = None
         self._held = held
         self._task = task
-        if sys.version_info >= (3, 11):
-            self._earlier_cancellations = task.cancelling()
+        self._earlier_cancellations = task.cancelling()
         self._bell = bell_of(task.get_loop())
         self._number = next(numbers)
         self._timer: asyncio.TimerHandle | None = None
         self._postpones = False
         self._postponed: Lost | None = None
         self._call = held.lost()
-        # If the lease is already lost, this raises `Lost` instead of cancelling: before Python
-        # 3.13, a task that cancels itself cannot take that back.
+        # If the lease is already lost, this raises `Lost`, so the block never begins.
         self._listen()
 
     def stop(self) -> bool:
@@ -53,13 +45,9 @@ class LossWatch:
             self._timer.cancel()
         if self.loss is None:
             return False
-        if sys.version_info >= (3, 11):
-            return self._task.uncancel() <= self._earlier_cancellations
-        # Python 3.10 does not count cancellations, so assume that ours was the only one. It may
-        # hide a cancellation from other code.
-        return True
+        return self._task.uncancel() <= self._earlier_cancellations
 
-    async def postpone_for(self, call: Awaitable[T]) -> T:
+    async def postpone_for[T](self, call: Awaitable[T]) -> T:
         """Awaits a call that is harmless after a loss, and postpones the loss's cancellation.
 
         If the lease is lost meanwhile, the task is cancelled when the call ends, or after a grace

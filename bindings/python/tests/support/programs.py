@@ -15,7 +15,7 @@ import textwrap
 
 from . import OPTIONS
 
-# From 3.12 on, Python warns of each fork in a process that has threads, whatever they do.
+# Python warns of each fork in a process that has threads, whatever they do.
 FORK_WARNING = "ignore:This process:DeprecationWarning"
 
 
