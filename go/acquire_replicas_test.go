@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"example.com/tenure/internal/task"
@@ -20,7 +21,7 @@ func (w *world) joiner() user {
 	u.apply(WithReplicas(1))
 	w.ok(w.hold(u.lock).Release(w.Context()))
 	u.primary.ListenFor(w.key)
-	awaitIdle()
+	synctest.Wait()
 	w.check(u.primary.MayQueue(w.key), "there is no subscription")
 	return u
 }
@@ -149,7 +150,7 @@ func TestBatchedJoinsUseTheRepliesThatCameWithTheirWait(t *testing.T) {
 		}
 		for u.count(wire.AcquireBatchScript) == 0 {
 			time.Sleep(time.Millisecond / 2)
-			awaitIdle()
+			synctest.Wait()
 		}
 		// The reply to the batch is on its way. The last key is lost, and the one before has gone to a rival.
 		lost := w.key + ":39"
@@ -198,7 +199,7 @@ func (w *world) tryInABatch(reply any) []outcome {
 	for i := range results {
 		lock := u.Lock(fmt.Sprint(w.key, ":", i), Options{TTL: ttl})
 		tries.Start(func() { results[i].guard, results[i].err = lock.TryAcquire(w.Context()) })
-		awaitIdle()
+		synctest.Wait()
 	}
 	tries.ShutAndWait()
 	w.check(u.count(wire.AcquireBatchScript) > 0, "there was no batch")

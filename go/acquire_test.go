@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"example.com/tenure/internal/clock"
@@ -30,7 +31,7 @@ func TestAServerThatIsGoneOrSilentIsNeverBusyOrReleased(t *testing.T) {
 				_, err = u.lock.Acquire(w.deadline(5 * time.Second))
 				w.fails(err, ErrUnavailable, context.DeadlineExceeded)
 				w.fails(guard.Release(w.Context()), ErrUnavailable)
-				awaitIdle()
+				synctest.Wait()
 				w.mentions(w.logged(), `level=WARN msg="tenure: a release was not answered"`)
 
 				u.set(nil)
@@ -148,7 +149,7 @@ func TestAReleaseRemovesTheEntryOfAJoinThatArrivedAfterTheGrant(t *testing.T) {
 		w.expire(w.key)
 		rival := w.hold(w.user().lock)
 		<-arrival.Done()
-		awaitIdle()
+		synctest.Wait()
 		w.check(len(w.entries()) == 1, "the late join has not entered the queue")
 
 		w.fails(guard.Release(w.Context()), ErrLost)
@@ -193,7 +194,7 @@ func TestAServerThatForgetsTheScriptsGetsThemAgain(t *testing.T) {
 		guard := w.hold(u.lock)
 		w.ok(guard.Extend(w.Context(), ttl))
 		w.ok(guard.Release(w.Context()))
-		awaitIdle()
+		synctest.Wait()
 		w.check(u.count(wire.AcquireScript) == 2, "the hash and the text make %d commands", u.count(wire.AcquireScript))
 		w.hold(u.lock)
 		w.check(u.count(wire.AcquireScript) == 3, "the text was sent again")
@@ -260,7 +261,7 @@ func TestAHandOverIsConfirmedOnlyWhereItMustBe(t *testing.T) {
 				time.Sleep(c.wait)
 				w.ok(guard.Release(w.Context()))
 				next := w.granted(waiter, 0)
-				awaitIdle()
+				synctest.Wait()
 				w.check(u.count(s)-before == c.confirmations, "%d confirmations were sent", u.count(s)-before)
 				w.mentions(w.admin.Get(w.Context(), u.lock.fence).Val(), fmt.Sprint(next.FencingToken()))
 				w.check(w.admin.PTTL(w.Context(), w.key).Val() > c.options.TTL/2, "the key has a short TTL")
@@ -284,7 +285,7 @@ func TestOnlyTheFirstRequestProvesAHandOver(t *testing.T) {
 				announce := func(fencingToken int64) {
 					words := strings.Fields(w.entries()[0])
 					w.ok(w.admin.Publish(w.Context(), words[1], fmt.Sprint("g ", words[0], " ", fencingToken)).Err())
-					awaitIdle()
+					synctest.Wait()
 				}
 				if name != "lost reply" {
 					announce(fencingToken)
@@ -368,7 +369,7 @@ func TestTheSuccessorWatchSkipsAStoppedClientAtTheEndOfItsFullTTL(t *testing.T) 
 
 		w.ok(guard.Release(w.Context()))
 		time.Sleep(ttl)
-		awaitIdle()
+		synctest.Wait()
 		w.check(len(successor) == 0, "the successor has jumped the queue")
 		// The grant ends, which would take its TTL of the server's time.
 		w.ok(w.admin.Del(w.Context(), w.key).Err())
@@ -383,7 +384,7 @@ func TestTheSuccessorWatchNoticesADeletedKeyLongBeforeTheGrantEnds(t *testing.T)
 		second := w.wait(w.Context(), w.user().lock)
 		w.ok(guard.Release(w.Context()))
 		w.granted(first, 0)
-		awaitIdle()
+		synctest.Wait()
 		w.ok(w.admin.Del(w.Context(), w.key).Err())
 		w.granted(second, headPoll)
 	})

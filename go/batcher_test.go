@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 	"weak"
 
@@ -58,7 +59,7 @@ func (w *batchWorld) echo(ctx context.Context, guard *Guard, _ string, orders []
 }
 
 func (w *batchWorld) batches() [][]string {
-	awaitIdle()
+	synctest.Wait()
 	w.seenMu.Lock()
 	defer w.seenMu.Unlock()
 	return slices.Clone(w.seen)
@@ -84,7 +85,7 @@ func (w *batchWorld) submit(ctx context.Context, id string, value int) <-chan re
 		result, err := w.batcher.Submit(ctx, w.key, id, value)
 		answer <- receipt{result, err, time.Since(began)}
 	}()
-	awaitIdle()
+	synctest.Wait()
 	return answer
 }
 
@@ -226,10 +227,10 @@ func TestBatcherLeavesTheQueueWithItsLastCaller(t *testing.T) {
 				time.Sleep(time.Second / 2)
 				late := w.submit(w.deadline(limit), "b", 2)
 				<-early
-				awaitIdle()
+				synctest.Wait()
 				w.check(len(w.entries()) == 1, "the latecomer's batch does not wait")
 				<-late
-				awaitIdle()
+				synctest.Wait()
 				w.check(len(w.entries()) == 0, "a batch without callers still waits")
 			})
 		})
@@ -382,7 +383,7 @@ func TestBatcherKeepsNothingOfIdleKeys(t *testing.T) {
 			_, err := w.batcher.Submit(w.Context(), fmt.Sprint(w.key, ":", i), "a", 1)
 			w.ok(err)
 		}
-		awaitIdle()
+		synctest.Wait()
 		w.check(w.batcher.open == nil, "a map with %d keys remains", len(w.batcher.open))
 	})
 }
@@ -402,7 +403,7 @@ func TestBatcherKeepsOnlyOneWaitOfOrdersAtAFrozenServer(t *testing.T) {
 			go batcher.Submit(w.Context(), w.key, strconv.Itoa(i), value)
 			time.Sleep(time.Second / perSecond)
 		}
-		awaitIdle()
+		synctest.Wait()
 		runtime.GC()
 		kept = slices.DeleteFunc(kept, func(p weak.Pointer[payload]) bool { return p.Value() == nil })
 		// A batch that has timed out still waits briefly for its undo.

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"example.com/tenure/internal/overload"
@@ -163,7 +164,7 @@ func TestASingleStallTurnsNoLaterCallAway(t *testing.T) {
 		_, err := u.lock.Acquire(w.deadline(time.Second - time.Millisecond))
 		w.check(err != nil, "the stalled server has granted the lock")
 		time.Sleep(time.Millisecond)
-		awaitIdle()
+		synctest.Wait()
 		for range 20 {
 			guard, err := u.lock.Acquire(w.deadline(backoffCheck / 2))
 			w.ok(err)

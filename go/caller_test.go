@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"example.com/tenure/internal/transport"
@@ -78,7 +79,7 @@ func TestAWaiterSubscribesAgainAndKeepsItsPlace(t *testing.T) {
 		w.ok(w.admin.ZRem(w.Context(), u.lock.queue, w.entries()[0]).Err())
 		u.cut()
 		time.Sleep(900 * time.Millisecond)
-		awaitIdle()
+		synctest.Wait()
 
 		w.ok(guard.Release(w.Context()))
 		w.ok(w.granted(earlier, 0).Release(w.Context()))
@@ -110,7 +111,7 @@ func TestAWaiterLeavesASubscriptionAtAFormerPrimary(t *testing.T) {
 		u.misleadOnce(w.otherPrimary())
 		waiter := w.wait(w.Context(), u.lock)
 		time.Sleep(transport.CheckInterval * 3 / 2)
-		awaitIdle()
+		synctest.Wait()
 
 		w.ok(guard.Release(w.Context()))
 		w.granted(waiter, 0)
@@ -127,7 +128,7 @@ func TestTheSuccessorWatchSkipsAStoppedClient(t *testing.T) {
 		stopped.set(silence)
 
 		w.ok(guard.Release(w.Context()))
-		awaitIdle()
+		synctest.Wait()
 		w.check(len(successor) == 0, "the successor has jumped the queue")
 		// The provisional grant ends, which would take a second of the server's time.
 		w.ok(w.admin.Del(w.Context(), w.key).Err())
@@ -159,7 +160,7 @@ func TestASuccessorWatchOutlastsAnAnswerThatDeadWaitersRemain(t *testing.T) {
 				})
 				time.Sleep(provisionalTTL / 2)
 				u.waiters.wakeAll()
-				awaitIdle()
+				synctest.Wait()
 
 				// The provisional grant ends, which would take a second of the server's time.
 				time.Sleep(time.Until(due) - time.Millisecond)
@@ -183,7 +184,7 @@ func TestAnotherWaiterStandsInForASuccessorWatchThatLeaves(t *testing.T) {
 		w.ok(guard.Release(w.Context()))
 		w.ok(w.admin.PExpire(w.Context(), w.key, ttl).Err())
 		time.Sleep(provisionalTTL)
-		awaitIdle()
+		synctest.Wait()
 		// The provisional grant ends, which would take a second of the server's time.
 		w.ok(w.admin.Del(w.Context(), w.key).Err())
 		w.granted(behind, afterExpiry)
@@ -213,12 +214,12 @@ func TestASuccessorWatchKeepsItsSuspectOnlyIfTheGrantIsAboutToExpire(t *testing.
 					return []any{request, "queued", "held", holder, millisLeft, "1", "1", ""}
 				})
 				time.Sleep(provisionalTTL + afterExpiry)
-				awaitIdle()
+				synctest.Wait()
 				w.pretend(nil)
 
 				w.ok(w.admin.Del(w.Context(), w.key).Err())
 				time.Sleep(shortPoll)
-				awaitIdle()
+				synctest.Wait()
 				w.check((len(watch) == 1) == isKept, "the watch has %d results", len(watch))
 			})
 		})
@@ -239,13 +240,13 @@ func TestTheWaitersOfAFalseSuspectGetTheirPlacesBack(t *testing.T) {
 		w.ok(guard.Release(w.Context()))
 		w.granted(first, 0)
 		time.Sleep(provisionalTTL)
-		awaitIdle()
+		synctest.Wait()
 		w.ok(w.admin.Del(w.Context(), w.key).Err())
 		w.granted(watch, afterExpiry)
-		awaitIdle()
+		synctest.Wait()
 		w.check(!slices.Contains(w.entries(), behind[0]), "the suspect's entry was not removed")
 		time.Sleep(time.Millisecond + afterExpiry)
-		awaitIdle()
+		synctest.Wait()
 		w.check(slices.Equal(w.entries()[:2], behind), "it is not back at its place")
 	})
 }
@@ -268,7 +269,7 @@ func TestAClientsFirstWaiterIsInTheQueueOnlyOnceItIsHeard(t *testing.T) {
 		waiter := w.wait(w.Context(), u.lock)
 		w.check(len(w.entries()) == 0, "a release would skip the waiter")
 		time.Sleep(shortPoll / 4)
-		awaitIdle()
+		synctest.Wait()
 		w.check(len(w.entries()) == 1, "the waiter has not joined")
 		w.ok(guard.Release(w.Context()))
 		w.granted(waiter, 0)
@@ -291,7 +292,7 @@ func TestAFreeLockNeedsNoSubscription(t *testing.T) {
 	everywhere(t, func(w *world) {
 		u := w.user()
 		w.granted(w.wait(w.Context(), u.lock), 0)
-		awaitIdle()
+		synctest.Wait()
 		w.check(u.count(wire.AcquireScript) == 1 && u.countNamed("subscribe") == 0, "it has sent %q", u.commands())
 	})
 }
@@ -310,10 +311,10 @@ func TestAWaiterJoinsOnlyWhenItIsHeardAfterOneSilentSubscription(t *testing.T) {
 		})
 		waiter := w.wait(w.Context(), u.lock)
 		time.Sleep(transport.CheckInterval)
-		awaitIdle()
+		synctest.Wait()
 		w.check(len(w.entries()) == 0, "the waiter has joined, although a release would skip it")
 		time.Sleep(4 * shortPoll)
-		awaitIdle()
+		synctest.Wait()
 		w.ok(guard.Release(w.Context()))
 		w.granted(waiter, 0)
 	})
@@ -331,7 +332,7 @@ func TestABrokenSubscriptionIsNotReplacedByGoRedis(t *testing.T) {
 
 		u.set(silence)
 		u.cut()
-		awaitIdle()
+		synctest.Wait()
 
 		w.check(len(u.relays()) == connections, "the client has connected again")
 		began := time.Now()
@@ -355,7 +356,7 @@ func TestAWaiterWhoseSubscriptionFailsJoinsAnyway(t *testing.T) {
 				w.pretend(answering("subscribe", c.reply))
 				waiter := w.wait(w.Context(), w.user().lock)
 				time.Sleep(c.takes)
-				awaitIdle()
+				synctest.Wait()
 				w.check(len(w.entries()) == 1, "the waiter has not joined")
 				w.ok(guard.Release(w.Context()))
 				w.granted(waiter, shortPoll)

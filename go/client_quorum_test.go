@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 	"weak"
 
@@ -53,7 +54,7 @@ func TestAQuorumHasFixedLeasesAndLimitsOfHolds(t *testing.T) {
 			w.isFree()
 		}
 		outlastsTheTTL := func() {
-			awaitIdle()
+			synctest.Wait()
 			for _, admin := range w.admins {
 				w.check(admin.PTTL(w.Context(), w.key).Val() > ttl, "a key ends early")
 			}

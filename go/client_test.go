@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 	"weak"
 
@@ -35,12 +36,12 @@ func TestPipelinesShareGoroutinesThatEndWhenTheClientIsIdle(t *testing.T) {
 		u := w.user()
 		for range 20 {
 			w.ok(w.hold(u.lock).Release(w.Context()))
-			awaitIdle()
+			synctest.Wait()
 		}
 		senders := len(goroutinesIn("keepSending"))
 		w.check(senders > 0 && senders <= 2, "%d goroutines wait for a pipeline", senders)
 		time.Sleep(transport.SenderIdleTimeout)
-		awaitIdle()
+		synctest.Wait()
 		w.check(len(goroutinesIn("keepSending")) == 0, "these remain: %s", goroutinesIn("keepSending"))
 		w.ok(w.hold(u.lock).Release(w.Context()))
 	})
@@ -56,7 +57,7 @@ func TestAReleaseHasNoGoroutineOfItsOwn(t *testing.T) {
 			return pass
 		}))
 		answered, _, _ := guard.end(errReleased)
-		awaitIdle()
+		synctest.Wait()
 		stacks := goroutinesIn("(*release).")
 		close(gate)
 		w.check(len(stacks) == 0, "these wait for the answer: %s", stacks)
@@ -86,7 +87,7 @@ func TestAfterCloseNoGoroutineKeyOrEntryRemains(t *testing.T) {
 		w.isFree()
 		w.check(w.admin.Exists(w.Context(), u.lock.queue).Val() == 0, "the queue remains")
 		w.ok(w.admin.Close())
-		awaitIdle()
+		synctest.Wait()
 		for _, function := range []string{"(*Group).Start", "(*relay).serve"} {
 			w.check(len(goroutinesIn(function)) == 0, "these remain: %s", goroutinesIn(function))
 		}

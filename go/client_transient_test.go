@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -52,7 +53,7 @@ func (o outage) during(start string, work func()) {
 	})
 	defer o.pretend(usual)
 	work()
-	awaitIdle()
+	synctest.Wait()
 	o.check(wasMet.Load(), "no %q has met the outage", start)
 }
 

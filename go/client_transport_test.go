@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -33,7 +34,7 @@ func (w *world) together(u user, count int, work func(int)) {
 	for i := range count {
 		tasks.Start(func() { work(i) })
 	}
-	awaitIdle()
+	synctest.Wait()
 	close(gate)
 	tasks.ShutAndWait()
 }
@@ -77,7 +78,7 @@ func TestAQueuedAttemptWhoseCallerHasLeftIsNeverSent(t *testing.T) {
 		_, err := u.lock.TryAcquire(w.deadline(time.Millisecond))
 		w.fails(err, ErrUnavailable, context.DeadlineExceeded)
 		w.granted(ahead, time.Second)
-		awaitIdle()
+		synctest.Wait()
 		w.check(u.countNamed("evalsha") == 1, "it has sent %d scripts", u.countNamed("evalsha"))
 	})
 }

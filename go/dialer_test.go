@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -46,7 +47,7 @@ func (w *world) closesEachConnectionOnce(login redis.UniversalOptions, story fun
 	story(client.Lock(w.key, Options{TTL: ttl}), n)
 
 	w.ok(client.Close())
-	awaitIdle()
+	synctest.Wait()
 	mu.Lock()
 	defer mu.Unlock()
 	w.check(len(dialed) > 0, "nothing was dialed")

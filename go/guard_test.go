@@ -3,6 +3,7 @@ package tenure
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"example.com/tenure/internal/clock"
@@ -44,7 +45,7 @@ func TestAtASilentServerTheContextEndsBeforeTheKeyCanExpire(t *testing.T) {
 		w.check(lasted < ttl*99/100 && lasted > ttl*9/10, "the lease has lasted %v", lasted)
 		w.fails(guard.Release(w.Context()), ErrLost)
 		w.mentions(w.logged(), `level=WARN msg="tenure: a renewal failed" key=`+w.key)
-		awaitIdle()
+		synctest.Wait()
 		w.mentions(w.logged(), `level=ERROR msg="tenure: lost the lock" key=`+w.key)
 	})
 }
@@ -113,7 +114,7 @@ func TestASuspendedMachineLosesItsLease(t *testing.T) {
 		u := w.user()
 		asking := w.hold(u.lock)
 		waiting := w.hold(u.Lock(w.key+":other", Options{TTL: ttl})).Context().Done()
-		awaitIdle()
+		synctest.Wait()
 		w.suspended.Add(int64(ttl))
 		w.check(asking.Context().Err() != nil, "the context relies on its timer")
 		select {
@@ -137,7 +138,7 @@ func TestAHolderLeavesTheKeyOfItsSuccessorAlone(t *testing.T) {
 		w.check(u.count(wire.ReleaseScript) == 1, "%d releases were sent", u.count(wire.ReleaseScript))
 		w.check(w.lossAfter(renewing) <= ttl/3, "the first renewal has not noticed")
 		w.fails(renewing.Release(w.Context()), ErrLost)
-		awaitIdle()
+		synctest.Wait()
 		w.check(w.value() == "more", "the key holds %q", w.value())
 	})
 }

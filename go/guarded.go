@@ -22,8 +22,8 @@ func (g *Guard) Read(ctx context.Context, rdb redis.UniversalClient, command ...
 
 // Commit is [Data.Commit] over your own Redis client, for data that needs another login or that client's hooks.
 // The client must reach the lock's server and database, and cannot be a [redis.Ring]. To follow a failover
-// promptly, it needs ContextTimeoutEnabled. In a cluster, also set ClusterStateReloadInterval to 2 s, if your
-// version of go-redis has it. At an address that can move to another server, set ConnMaxLifetime to 2 s.
+// promptly, it needs ContextTimeoutEnabled. In a cluster, also set ClusterStateReloadInterval to 2 s.
+// At an address that can move to another server, set ConnMaxLifetime to 2 s.
 //
 // Unlike those of [Data.Commit], these commits are not kept in order, so a delayed one could overwrite a later one.
 // Release the lock after [ErrUnavailable].

@@ -85,12 +85,3 @@ func (c watchedContext) Err() error {
 	c.guard.isWatched.Store(true)
 	return c.Context.Err()
 }
-
-func (c watchedContext) Value(key any) any {
-	value := c.Context.Value(key)
-	// In Go 1.24, context.Cause asks only for the value that is the cancellable context itself.
-	if inner, isContext := value.(context.Context); isContext && inner.Done() == c.Context.Done() {
-		c.guard.isWatched.Store(true)
-	}
-	return value
-}

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"example.com/tenure/internal/overload"
@@ -186,7 +187,7 @@ func TestASetKeepsItsRankFromKeyToKeyUnlessItIsPatient(t *testing.T) {
 				for _, guard := range guards {
 					time.Sleep(time.Millisecond)
 					w.ok(guard.Release(w.Context()))
-					awaitIdle()
+					synctest.Wait()
 				}
 				wasPassed := len(single) == 0
 				w.check(wasPassed == (name == "short"), "the set has passed a later caller: %v", wasPassed)
@@ -211,7 +212,7 @@ func TestASetKeepsTheHeadStartThatTheServerHasDrawn(t *testing.T) {
 		drawn := ticketAt(keys[0])
 		time.Sleep(spread)
 		w.ok(guard.Release(w.Context()))
-		awaitIdle()
+		synctest.Wait()
 		// A drawn ticket has whole milliseconds.
 		w.check(ticketAt(keys[1]).Sub(drawn).Abs() <= 2*time.Millisecond, "the tickets differ by %v", ticketAt(keys[1]).Sub(drawn))
 	})
@@ -487,7 +488,7 @@ func TestTheFirstPatientCallerOfAnOverloadedCrowdHasAnEntry(t *testing.T) {
 		w.check(w.patientEntries() == 1, "%d patient callers have an entry", w.patientEntries())
 
 		time.Sleep(time.Second)
-		awaitIdle()
+		synctest.Wait()
 		w.ok(guard.Release(w.Context()))
 		w.granted(first, 0)
 	})

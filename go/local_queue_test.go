@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"example.com/tenure/internal/clock"
@@ -51,7 +52,7 @@ func (w *world) overload(lock *Lock) {
 	for _, waiter := range waiters {
 		w.fails((<-waiter).err, ErrBusy, context.Canceled)
 	}
-	awaitIdle()
+	synctest.Wait()
 }
 
 func TestASaleKeepsItsRateAndLeavesNothing(t *testing.T) {
@@ -89,7 +90,7 @@ func TestASaleKeepsItsRateAndLeavesNothing(t *testing.T) {
 			w.isFree()
 			// The misses count for two waits.
 			time.Sleep(4 * hold)
-			awaitIdle()
+			synctest.Wait()
 			for i, u := range users {
 				sent := int64(len(u.commands()))
 				w.check(holds[i].Load() > total/4, "a client got %d of %d holds", holds[i].Load(), total)
@@ -114,7 +115,7 @@ func TestPatientCallersKeepTheirPlacesInAnOverloadedClient(t *testing.T) {
 		w.check(len(w.entries()) == overload.Crowd+1, "the queue has %d entries", len(w.entries()))
 		for _, waiter := range waiters {
 			w.ok(guard.Release(w.Context()))
-			awaitIdle()
+			synctest.Wait()
 			guard = w.granted(waiter, 0)
 		}
 	})
@@ -241,7 +242,7 @@ func TestOverdueAttemptsLeaveMostOfTheWindowToOthers(t *testing.T) {
 		for range flow.WindowSize {
 			go u.Lock(w.key+randomHex(8), Options{}).TryAcquire(w.Context())
 		}
-		awaitIdle()
+		synctest.Wait()
 		w.check(len(u.window()) == flow.WindowSize, "the attempts have taken %d slots", len(u.window()))
 		time.Sleep(300 * time.Millisecond)
 		w.check(len(u.window()) <= flow.WindowSize/16, "overdue attempts keep %d slots", len(u.window()))

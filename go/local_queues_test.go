@@ -4,6 +4,7 @@ import (
 	"context"
 	"strconv"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"example.com/tenure/internal/overload"
@@ -53,7 +54,7 @@ func TestAnEmptyLocalQueueEndsWithItsMemoryOrWithClose(t *testing.T) {
 				u.lock.Acquire(w.cancelledAfter(time.Millisecond))
 				w.check(u.localQueues() == 1, "the local queue was not kept")
 				end(u)
-				awaitIdle()
+				synctest.Wait()
 				w.check(u.localQueues() == 0, "the local queue remains")
 			})
 		})
@@ -75,7 +76,7 @@ func TestTimeoutsAtManyKeysLeaveOnlyTheLatestLocalQueues(t *testing.T) {
 
 		w.check(u.localQueues() == maxIdleQueues+1, "%d local queues are left", u.localQueues())
 		time.Sleep(overload.LongWait)
-		awaitIdle()
+		synctest.Wait()
 		w.check(u.localQueues() == 1, "%d local queues are left after a minute", u.localQueues())
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"example.com/tenure/internal/overload"
@@ -366,7 +367,7 @@ func TestAClientWithOneOfSeveralSharesIsNotNamedAsTheHolder(t *testing.T) {
 		waiters := w.waitAll(ctx, w.user().lock.Permits(1, 2), 3*overload.Crowd)
 		w.ok(leaving.Release(w.Context()))
 		w.granted(waiters[0], 0)
-		awaitIdle()
+		synctest.Wait()
 		cancel()
 		for _, waiter := range waiters[1:] {
 			w.mentions((<-waiter).err, "another client holds the lock: readers or permit holders")

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"example.com/tenure/internal/wire"
@@ -46,7 +47,7 @@ func (m metered) counts(class string) counts {
 
 func (w *world) counted(m metered, wanted counts) {
 	w.Helper()
-	awaitIdle()
+	synctest.Wait()
 	found := m.counts("stock")
 	w.check(maps.Equal(found, wanted), "counted %v, want %v", found, wanted)
 }

@@ -9,6 +9,7 @@ import (
 	"math"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -88,7 +89,7 @@ func (w *jobWorld) begin(ctx context.Context, u user, period Period, wait time.D
 		outcome, err := u.lock.Once(ctx, period, wait, work)
 		end <- jobEnd{outcome, err}
 	}()
-	awaitIdle()
+	synctest.Wait()
 	return end
 }
 

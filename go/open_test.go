@@ -213,7 +213,7 @@ func TestOpenLikeSelectsTheDatabaseOfAClustersClient(t *testing.T) {
 	}
 }
 
-// Some versions of go-redis look up the address of each new client, which can take 2 s.
+// By default, go-redis looks up the address of each new client, which can take 2 s.
 func TestAClientWithADialerMakesNoDNSQuery(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		n := w.newNetwork()

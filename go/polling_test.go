@@ -3,6 +3,7 @@ package tenure
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"example.com/tenure/internal/wire"
@@ -74,7 +75,7 @@ func TestAWaiterRacesOnlyWhenBehindAClientThatRetakesTheLock(t *testing.T) {
 		"one hold":        {0, "a", "a", false},
 		"ahead":           {maxLead, "a", "b", false},
 	} {
-		inBubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			u := usage{lead: c.lead, asOf: time.Now()}
 			time.Sleep(u.recordRefusal(c.first, 1))
 			if pause := u.recordRefusal(c.next, 2); (pause <= minRacePause) != c.races {

@@ -3,6 +3,7 @@ package tenure
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -44,7 +45,7 @@ func TestARepeatedReleaseNeedsAMajorityOfAQuorum(t *testing.T) {
 	onQuorum(t, 3, func(w *quorumWorld) {
 		u := w.connectedUser()
 		guard := w.hold(u.lock)
-		awaitIdle()
+		synctest.Wait()
 		u.to[0].setDown(true)
 		u.to[1].setDown(true)
 		w.fails(guard.Release(w.Context()), ErrUnavailable)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -87,14 +88,14 @@ func TestAQuorumsReleaseOutlastsARenewalThatArrivesLate(t *testing.T) {
 	onQuorum(t, 3, func(w *quorumWorld) {
 		u := w.connectedUser()
 		guard := w.hold(u.lock)
-		awaitIdle()
+		synctest.Wait()
 		arrival := w.deadline(ttl * 9 / 10)
 		u.to[0].set(first(wire.CheckedRenew, func(command) verdict {
 			<-arrival.Done()
 			return pass
 		}))
 		w.ok(guard.Extend(w.Context(), ttl))
-		awaitIdle()
+		synctest.Wait()
 		u.to[0].setDown(true)
 		w.ok(guard.Release(w.Context()))
 		<-arrival.Done()
@@ -162,7 +163,7 @@ func TestAWaitThatAServerRefusesToQueueLeavesNoUndoToRepeat(t *testing.T) {
 				_, err := w.numbered(u, i%2).Acquire(w.deadline(time.Second))
 				w.mentions(err, "NOREPLICAS")
 			})
-			awaitIdle()
+			synctest.Wait()
 			sent := len(u.commands())
 			time.Sleep(time.Second / 2)
 			w.check(len(u.commands()) == sent, "the client has sent %q", u.commands()[sent:])

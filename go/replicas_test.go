@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -101,7 +102,7 @@ func (w *world) stalls(call func() error) {
 	w.ok(call())
 	took := time.Since(began)
 	w.check(took >= 3*time.Second && took < 4500*time.Millisecond, "the call has taken %v", took)
-	awaitIdle()
+	synctest.Wait()
 	w.mentions(w.logged(), `writes go on without a replica" server=`)
 	w.mentions(w.logged(), "replica=10.0.0.2:6379")
 }
@@ -427,7 +428,7 @@ func TestAWaiterFollowsItsAddressBeforeItGivesUpAReplica(t *testing.T) {
 				w.check(len(dialsAtWaits) > 1, "it has not repeated the write")
 				dials := dialsAtWaits[len(dialsAtWaits)-1]
 				w.check(dials > dialsAtWaits[0], "it has not reconnected")
-				awaitIdle()
+				synctest.Wait()
 				w.mentions(w.logged(), "writes go on without a replica")
 
 				// The address may have moved between two connections of one generation.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -27,7 +28,7 @@ func (w *world) acquainted(options Options) user {
 	w.showInstance("first", 0)
 	u := w.userWith(w.options, options)
 	w.isGranted(u.lock)
-	awaitIdle()
+	synctest.Wait()
 	return u
 }
 
@@ -49,7 +50,7 @@ func (w *world) restartEmpty(downtime time.Duration, users ...user) {
 func (w *world) losesWithin(guard *Guard, span time.Duration) {
 	w.Helper()
 	time.Sleep(span)
-	awaitIdle()
+	synctest.Wait()
 	w.fails(guard.Err(), ErrLost)
 }
 
@@ -105,7 +106,7 @@ func TestAHolderLearnsOfARestartWithoutARunID(t *testing.T) {
 		time.Sleep(time.Second)
 		// The first break costs nothing, and the server restarts before the subscription is back.
 		u.cut()
-		awaitIdle()
+		synctest.Wait()
 		w.check(u.renewed() > 0 && guard.Err() == nil, "the lease was not checked at once")
 		w.ok(w.admin.Del(w.Context(), w.key).Err())
 		u.cut()
@@ -396,7 +397,7 @@ func TestAHandOverWaitsAfterARestartToo(t *testing.T) {
 		w.fails(err, ErrBusy)
 		// Subscribe first, so that the waiter sends one request, and could rely on the message.
 		u.primary.ListenFor(w.key)
-		awaitIdle()
+		synctest.Wait()
 		waiter := w.wait(w.Context(), u.lock)
 		began := time.Now()
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -35,7 +36,7 @@ func TestRunHoldsTheLockUntilCancelledWorkReturns(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		err := w.user().lock.Run(w.deadline(time.Second), func(ctx context.Context, guard *Guard) error {
 			<-ctx.Done()
-			awaitIdle()
+			synctest.Wait()
 			w.ok(guard.Err())
 			w.check(w.value() != "", "the key is gone")
 			return ctx.Err()

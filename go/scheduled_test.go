@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"example.com/tenure/internal/wire"
@@ -66,7 +67,7 @@ func (l *runLog) startOn(u user, period Period, work jobWork) instance {
 func (l *runLog) after(span time.Duration, wanted ...string) {
 	l.Helper()
 	time.Sleep(span)
-	awaitIdle()
+	synctest.Wait()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.check(slices.Equal(l.runs, wanted), "got the runs %q, want %q", l.runs, wanted)

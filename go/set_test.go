@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"example.com/tenure/internal/wire"
@@ -23,7 +24,7 @@ func (w *world) setKeys(count int) []string {
 // areHeld compares the keys with a pattern that has x for a held one, and - for a free one.
 func (w *world) areHeld(keys []string, want string) {
 	w.Helper()
-	awaitIdle()
+	synctest.Wait()
 	var got []byte
 	for _, key := range keys {
 		count, err := w.admin.Exists(w.Context(), key).Result()
@@ -49,7 +50,7 @@ func (w *world) waitForSet(ctx context.Context, set *LockSet) func() (*SetGuard,
 		guard, err = set.Acquire(ctx)
 		result <- err
 	}()
-	awaitIdle()
+	synctest.Wait()
 	return func() (*SetGuard, error) {
 		err := <-result
 		return guard, err

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"example.com/tenure/internal/flow"
@@ -59,14 +60,14 @@ func TestACrowdAtASickShardDelaysNoLockAtAnother(t *testing.T) {
 				u := w.user()
 				w.grantsWithin(u, 0)
 				u.primary.ListenFor(w.key)
-				awaitIdle()
+				synctest.Wait()
 				// With a label of its own, each caller has an entry in the server's queue.
 				const callers = 5000
 				ctx, cancel := context.WithCancel(w.Context())
 				for i := range callers {
 					go u.Lock(w.key, Options{Label: fmt.Sprint(i)}).Acquire(ctx)
 				}
-				awaitIdle()
+				synctest.Wait()
 				w.check(len(w.entries()) == callers, "the queue has %d entries", len(w.entries()))
 
 				trouble(w, u)
@@ -136,7 +137,7 @@ func TestAttemptsAtASilentShardFillNoWindowOfAnother(t *testing.T) {
 				for range 8 * flow.WindowSize {
 					go u.Lock(w.keyAt(0), Options{}).TryAcquire(w.Context())
 				}
-				awaitIdle()
+				synctest.Wait()
 				if isNew {
 					// The first slot map comes late, since the client waits for the silent node's answer too.
 					w.grantsWithin(u, time.Second/2)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"example.com/tenure/internal/wire"
@@ -47,7 +48,7 @@ func TestReadersHoldTogetherAndTakeTurnsWithAWriter(t *testing.T) {
 		for _, guard := range early {
 			w.check(len(waiter) == 0, "the writer has not waited")
 			w.ok(guard.Release(w.Context()))
-			awaitIdle()
+			synctest.Wait()
 		}
 		writing := w.granted(waiter, 0)
 		w.hasSlots(writing)

@@ -397,8 +397,8 @@ func (f *frame) readValues(reader *bufio.Reader, count int) error {
 	return nil
 }
 
-// A user's own client speaks RESP3, and in some versions of go-redis a ClusterClient sends COMMAND by itself. If the
-// network cut such a reply short, the client would wait for the rest until its timeout.
+// A user's own client speaks RESP3, and a ClusterClient may send COMMAND by itself. If the network cut such a reply
+// short, the client would wait for the rest until its timeout.
 func TestTheNetworkCarriesWholeRepliesOfRESP3(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		rdb := w.shop().rdb

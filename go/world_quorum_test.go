@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -75,7 +76,7 @@ func (w *quorumWorld) useVirtualServerClock() {
 
 // wipe leaves what a restart without data does.
 func (w *quorumWorld) wipe(servers ...int) {
-	awaitIdle()
+	synctest.Wait()
 	for _, server := range servers {
 		w.ok(w.admins[server].FlushAll(w.Context()).Err())
 	}
@@ -83,7 +84,7 @@ func (w *quorumWorld) wipe(servers ...int) {
 
 // expire ends the key as its TTL would.
 func (w *quorumWorld) expire(servers ...int) {
-	awaitIdle()
+	synctest.Wait()
 	for _, server := range servers {
 		w.ok(w.admins[server].Del(w.Context(), w.key).Err())
 	}
@@ -92,7 +93,7 @@ func (w *quorumWorld) expire(servers ...int) {
 // hasKeyAt checks that no other server has it.
 func (w *quorumWorld) hasKeyAt(wanted ...int) {
 	w.Helper()
-	awaitIdle()
+	synctest.Wait()
 	var found []int
 	for server, admin := range w.admins {
 		count, err := admin.Exists(w.Context(), w.key).Result()
@@ -114,7 +115,7 @@ func (w *quorumWorld) refused(lock *Lock, kind error) error {
 	w.Helper()
 	_, err := lock.TryAcquire(w.Context())
 	w.fails(err, kind)
-	awaitIdle()
+	synctest.Wait()
 	return err
 }
 
@@ -153,12 +154,12 @@ func (w *quorumWorld) user(more ...ClientOption) quorumUser {
 func (w *quorumWorld) connectedUser() quorumUser {
 	u := w.user()
 	w.ok(u.Ping(w.Context()))
-	awaitIdle()
+	synctest.Wait()
 	return u
 }
 
 func (u quorumUser) requests() (count int) {
-	awaitIdle()
+	synctest.Wait()
 	for _, n := range u.to {
 		count += len(n.commands())
 	}

@@ -1,17 +1,17 @@
 // A stock deduction, with the usual lock and with tenure.
 module shop
 
-go 1.24
+go 1.27
 
 require (
 	example.com/tenure v0.0.0
-	github.com/redis/go-redis/v9 v9.17.3
+	github.com/redis/go-redis/v9 v9.24.1
 )
 
 require (
 	github.com/cespare/xxhash/v2 v2.3.0 // indirect
-	github.com/dgryski/go-rendezvous v0.0.0-20200823014737-9f7001d12a5f // indirect
-	golang.org/x/sys v0.30.0 // indirect
+	go.uber.org/atomic v1.12.0 // indirect
+	golang.org/x/sys v0.51.0 // indirect
 )
 
 replace example.com/tenure => ../../go

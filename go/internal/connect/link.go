@@ -18,7 +18,7 @@ import (
 var ErrReconnected = errors.New("the connection was closed")
 
 // DialPause is how long a link waits after a failed dial before it reports the failure. Whatever retries then dials at
-// most ten times a second, and delays nobody else's dial. go-redis logs each failed one. Its version 9.17 pauses as long.
+// most ten times a second, and delays nobody else's dial. go-redis logs each failed one.
 const DialPause = 100 * time.Millisecond
 
 // Link is a go-redis client with a single connection, which it opens with its first command and never replaces. With a
@@ -59,8 +59,6 @@ func (l *Link) Close() {
 	}
 	// Ignore the error, since nothing more can be done if closing fails.
 	_ = l.server.Close()
-	// Some versions of go-redis, such as 9.22, leave a socket open if its login has failed, as after [ErrReconnected].
-	l.HangUp()
 }
 
 // HangUp closes the socket itself. That interrupts a subscription that is still logging in, which Close does not.

@@ -9,8 +9,8 @@ import (
 	"github.com/redis/go-redis/v9/maintnotifications"
 )
 
-// Ignored lists the options of go-redis that never reach a link. It lists them by name, since each version of go-redis
-// has different fields. The documentation of Open describes them for users.
+// Ignored lists the options of go-redis that never reach a link. It lists them by name, since they belong to several
+// structs. The documentation of Open describes them for users.
 var Ignored = []string{
 	// Each request has a time limit, and only tenure decides what to try again.
 	"DialTimeout", "ReadTimeout", "WriteTimeout", "ContextTimeoutEnabled", "MaxRetries", "MinRetryBackoff",
@@ -60,27 +60,21 @@ func forLink(given *redis.Options, timeout time.Duration) redis.Options {
 	options.WriteTimeout = timeout
 	options.MaxRetries = -1
 	options.DialerRetries = 1
-	// Turn off the pause after a failed dial, which only some versions of go-redis make. A link has its own, DialPause.
-	// Zero would select the default.
-	options.DialerRetryTimeout = time.Nanosecond
 	// Use a pool size of 2, although a link has one connection. With a size of 1, go-redis would redial in the
 	// background.
 	options.PoolSize = 2
-	// Turn off the separate pool that go-redis has for pipelines from version 9.22 on.
-	if size := fieldOf(&options, "PipelinePoolSize"); size.IsValid() {
-		size.SetInt(-1)
-	}
+	// Turn off the separate pool that go-redis has for pipelines.
+	options.PipelinePoolSize = -1
 	options.Protocol = 2
 	options.DisableIdentity = true
 	options.MaintNotificationsConfig = NoMaintenanceNotifications()
 	return options
 }
 
-// NoMaintenanceNotifications returns the settings that turn go-redis's maintenance notifications off. They also name an
-// endpoint type. Before version 9.23, go-redis would otherwise choose one by a DNS lookup of the address, which blocks
-// [redis.NewClient] for up to 2 s.
+// NoMaintenanceNotifications returns the settings that turn go-redis's maintenance notifications off. With them on,
+// go-redis would look the address up in DNS, which blocks [redis.NewClient] for up to 2 s.
 func NoMaintenanceNotifications() *maintnotifications.Config {
-	return &maintnotifications.Config{Mode: maintnotifications.ModeDisabled, EndpointType: maintnotifications.EndpointTypeNone}
+	return &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
 }
 
 // forSentinels returns the options with the sentinels' login and database 0, in place of the primary's.
@@ -91,14 +85,6 @@ func forSentinels(options redis.Options, given *redis.UniversalOptions) redis.Op
 	options.CredentialsProvider = nil
 	options.CredentialsProviderContext = nil
 	options.StreamingCredentialsProvider = nil
-	if theirs := fieldOf(given, "SentinelAuthEmptyPassword"); theirs.IsValid() {
-		fieldOf(&options, "AuthEmptyPassword").Set(theirs)
-	}
+	options.AuthEmptyPassword = given.SentinelAuthEmptyPassword
 	return options
-}
-
-// fieldOf returns the named field of a pointer to go-redis options. The result is not valid if this version of go-redis
-// lacks the field.
-func fieldOf(options any, name string) reflect.Value {
-	return reflect.ValueOf(options).Elem().FieldByName(name)
 }

@@ -188,7 +188,6 @@ mod tests {
     #[test]
     fn the_suites_of_a_language_demand_only_the_programs_of_their_own_tests() {
         assert_eq!(programs_for("go"), [""; 0]);
-        assert_eq!(programs_for("full:go"), [""; 0]);
         assert_eq!(programs_for("integration:go"), ["build:databases", "build:promtool"]);
         assert_eq!(programs_for("python"), ["build:databases", "build:twemproxy"]);
         assert_eq!(programs_for("node"), ["build:databases"]);

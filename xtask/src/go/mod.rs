@@ -7,7 +7,6 @@ use std::process::Command;
 use std::time::SystemTime;
 
 use crate::command::{CommandFailure, root, run, run_quietly};
-use crate::install::conda::{self, CondaPackage};
 use crate::install::{self, InstallOptions, servers};
 use crate::invocation::Invocation;
 use crate::system;
@@ -79,8 +78,8 @@ const NO_SKIPS: &str = "TENURE_TEST_NO_SKIPS";
 /// Matches the tests with thousands of callers, which are slow under the race detector.
 const CROWDS: &str = "Crowd|TestASaleKeepsItsRate|TestASlowServerSlowsTheLock";
 
-/// Repeats the client's own tests with a recent go-redis, in place of the oldest.
-pub(crate) fn test_with_recent_go_redis(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
+/// Repeats the client's own tests with the versions of libraries that [`USER`] selects.
+pub(crate) fn test_client_in_user(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
     run_with_services(test_in_user(CLIENT).args(invocation.args))
 }
 
@@ -121,20 +120,22 @@ pub(crate) fn fmt(_: Invocation<'_>) -> Result<(), CommandFailure> {
 
 /// Finds the pinned staticcheck, or installs it. One in `PATH` serves without `--install`.
 pub(crate) fn staticcheck(options: InstallOptions) -> Result<PathBuf, CommandFailure> {
-    let directory = STATICCHECK.tool_dir();
-    let pinned = directory.join("bin/staticcheck");
+    let directory = root().join(format!("target/tools/staticcheck-{STATICCHECK}"));
+    let pinned = directory.join("staticcheck");
     if pinned.is_file() {
         return Ok(pinned);
     }
-    let advice = "run `go install honnef.co/go/tools/cmd/staticcheck@2026.1`";
+    let package = format!("honnef.co/go/tools/cmd/staticcheck@{STATICCHECK}");
     if options.install {
-        conda::install(&STATICCHECK, &directory, advice)?;
+        install::go_program(&package, &directory)?;
         return Ok(pinned);
     }
     if run_quietly(Command::new("staticcheck").arg("-version")).is_ok() {
         return Ok("staticcheck".into());
     }
-    Err(CommandFailure::new(format!("staticcheck is missing; add --install, or {advice}")))
+    Err(CommandFailure::new(format!(
+        "staticcheck is missing; add --install, or run `go install {package}`"
+    )))
 }
 
 pub(crate) fn tool(program: impl AsRef<Path>, directory: &Path) -> Command {
@@ -146,7 +147,7 @@ pub(crate) fn tool(program: impl AsRef<Path>, directory: &Path) -> Command {
 
 pub(crate) const GOCRON: &str = "go/gocron";
 
-/// A user of the client, with a recent go-redis and the drivers for SQL.
+/// A user of the client, with the drivers for SQL and other libraries.
 pub(crate) const USER: &str = "testing/go";
 
 const DRIVERS: &str = "testing/drivers/go";
@@ -155,4 +156,5 @@ const SHOP: &str = "examples/shop";
 
 const MODULES: [&str; 6] = ["go", GOCRON, USER, DRIVERS, SHOP, "testing/stacks/go"];
 
-const STATICCHECK: CondaPackage<'_> = CondaPackage { name: "staticcheck", version: "2026.1" };
+/// The version of staticcheck's module. conda-forge has none that understands Go 1.27.
+const STATICCHECK: &str = "v0.8.2";

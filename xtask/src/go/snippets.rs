@@ -15,9 +15,9 @@ use crate::installed::emptied;
 pub(crate) fn write_module(source: &Path, path: &str) -> Result<PathBuf, CommandFailure> {
     // A snippet that is gone must not be found.
     let module = emptied(path);
-    write(&module.join("go.mod"), "module snippets\n\ngo 1.26.0\n")?;
+    write(&module.join("go.mod"), "module snippets\n\ngo 1.27\n")?;
     let used = ["go", "go/gocron", "testing/go"].map(|path| format!("{:?}\n", root().join(path)));
-    write(&module.join("go.work"), &format!("go 1.26.0\n\nuse (\n.\n{})\n", used.concat()))?;
+    write(&module.join("go.work"), &format!("go 1.27\n\nuse (\n.\n{})\n", used.concat()))?;
     for (language, directory) in MANUALS {
         let mut declarations = HEAD.to_owned();
         let mut programs = 0;

@@ -127,7 +127,18 @@ pub(crate) fn go() -> Result<(), CommandFailure> {
     if has("go") && has("gofmt") {
         return Ok(());
     }
-    Err(CommandFailure::new("the tests need go and gofmt in PATH: install Go 1.26 or later"))
+    Err(CommandFailure::new("the tests need go and gofmt in PATH: install Go 1.27 or later"))
+}
+
+/// Makes the directory `to` with a program that Go compiles. `package` ends with `@VERSION`.
+pub(crate) fn go_program(package: &str, to: &Path) -> Result<(), CommandFailure> {
+    println!("installing {package} with go");
+    directory::create(to, |dir| {
+        let mut go = Command::new("go");
+        // CI's flags would turn optimization off.
+        go.env_remove("GOFLAGS").env("CGO_ENABLED", "0").env("GOBIN", dir);
+        run_quietly(go.args(["install", package])).map(drop)
+    })
 }
 
 /// Whether the standard library for a target is there, after installing it if that is permitted.
