@@ -14,7 +14,7 @@ from support.manual import snippets
 
 # The hooks that the page names. The worker ticks at once, and no timeout ends it.
 GUNICORN_CONF = """
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 graceful_timeout = 3600
 
@@ -22,7 +22,7 @@ graceful_timeout = 3600
 def post_worker_init(worker):
     import recipe
 
-    recipe.scheduler.get_jobs()[0].modify(next_run_time=datetime.now(timezone.utc))
+    recipe.scheduler.get_jobs()[0].modify(next_run_time=datetime.now(UTC))
 
 
 def worker_exit(server, worker):
@@ -37,7 +37,7 @@ def instance(recipe, fails):
 
     It prints the start of a report, the end of a tick, and the end of the scheduler.
     """
-    from datetime import datetime, timedelta
+    from datetime import UTC, datetime, timedelta
 
     from apscheduler import events
 
