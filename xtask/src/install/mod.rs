@@ -58,13 +58,10 @@ pub(crate) const MARIADB: Program =
     Program { name: "mariadb-install-db", packages: &["mariadb-server"] };
 const PGBOUNCER: Program = Program { name: "pgbouncer", packages: &["pgbouncer"] };
 const TIME: Program = Program { name: "time", packages: &["time"] };
-const UWSGI: Program =
-    Program { name: "uwsgi_python3", packages: &["uwsgi-core", "uwsgi-plugin-python3"] };
 
 /// Checks that the host has all servers and programs that the suites use.
 pub(crate) fn all(options: InstallOptions) -> Result<(), CommandFailure> {
-    let all =
-        [TWEMPROXY, BROWSER, CRON, PROMTOOL, SYSTEMD, POSTGRES, PGBOUNCER, MARIADB, TIME, UWSGI];
+    let all = [TWEMPROXY, BROWSER, CRON, PROMTOOL, SYSTEMD, POSTGRES, PGBOUNCER, MARIADB, TIME];
     programs(options, &all)?;
     servers::all(options)?;
     python(options)?;
@@ -108,17 +105,24 @@ pub(crate) fn npm_packages(dir: &Path) -> Result<(), CommandFailure> {
     run_quietly(npm.current_dir(dir)).map(drop)
 }
 
-/// Checks that Python can make virtual environments, for which Debian has a separate package.
+/// Checks that Python is new enough, and can make virtual environments, for which Debian has a
+/// separate package. `--install` does not fetch Python itself, and Debian 12's is too old.
 pub(crate) fn python(options: InstallOptions) -> Result<(), CommandFailure> {
-    let probe = "import ensurepip, sys; sys.exit(sys.version_info < (3, 10))";
-    if run_quietly(Command::new("python3").args(["-c", probe])).is_ok() {
+    let succeeds = |code| run_quietly(Command::new("python3").args(["-c", code])).is_ok();
+    if !succeeds("import sys; sys.exit(sys.version_info < (3, 15))") {
+        return Err(CommandFailure::new(
+            "the tests need Python 3.15 or later as python3 in PATH, which --install does not \
+             fetch. Debian 12's is too old: install one from python.org, conda-forge or pyenv",
+        ));
+    }
+    if succeeds("import ensurepip") {
         return Ok(());
     }
     if options.install {
         return debian::install(&["python3-venv"]);
     }
     Err(CommandFailure::new(
-        "the tests need python3, 3.10 or later: add --install, or install Debian's python3-venv",
+        "the tests need Python's module venv: add --install, or install Debian's python3-venv",
     ))
 }
 
