@@ -1,8 +1,8 @@
 //! Checks the Node.js package and its drivers, and tests the installed package.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
-use std::{fs, thread};
+use std::thread;
 
 use crate::command::{CommandFailure, root, run};
 use crate::invocation::Invocation;
@@ -36,24 +36,15 @@ pub(crate) fn test_in(package: &Path, invocation: Invocation<'_>) -> Result<(), 
     let processors = thread::available_parallelism().map_or(1, usize::from);
     let mut node = Command::new("node");
     node.current_dir(package);
-    // The timeout only ends a hang. Node.js 20 applies it to a whole file, and not to each test.
+    // The timeout only ends a hang.
     node.args(["--test", "--test-reporter=spec", "--test-timeout=300000"]);
     node.arg(format!("--test-concurrency={}", FILES_PER_PROCESSOR * processors));
     node.args(invocation.args);
     if !invocation.args.iter().any(|argument| argument.ends_with(TEST_SUFFIX)) {
-        node.args(test_files(&package.join("test"))?);
+        node.arg(format!("test/*{TEST_SUFFIX}"));
     }
     // The package has no call that opens a quorum.
     system::run_with_servers(&["--open-quorum"], &node)
-}
-
-/// Given only the directory, Node.js 20 would also run the shared code in it.
-fn test_files(directory: &Path) -> Result<Vec<PathBuf>, CommandFailure> {
-    let entries = fs::read_dir(directory).map_err(|error| CommandFailure::at(directory, &error))?;
-    let mut files: Vec<_> = entries.flatten().map(|entry| entry.path()).collect();
-    files.retain(|path| path.to_string_lossy().ends_with(TEST_SUFFIX));
-    files.sort();
-    Ok(files)
 }
 
 /// One of the package's tools, in the root of the workspace, so that it reaches the drivers too.

@@ -22,10 +22,11 @@ function fail(message) {
   process.exit(1);
 }
 
+/** `@typescript/native` is TypeScript 7. ESLint and the tests need the API of `typescript` 6. */
 function compileTypeScript() {
   let tsc;
   try {
-    tsc = require.resolve("typescript/bin/tsc");
+    tsc = join(require.resolve("@typescript/native/package.json"), "../bin/tsc");
   } catch {
     fail(`the build needs TypeScript; run \`npm ci --include=dev\` in ${PACKAGE}`);
   }

@@ -3,8 +3,6 @@
 
 import { addAbortListener } from "node:events";
 
-import { DISPOSE } from "./disposal.js";
-
 interface Listener {
   actions: Set<() => void>;
   registration: Disposable;
@@ -19,7 +17,7 @@ export function onAbort(signal: AbortSignal, action: () => void): () => void {
   return () => {
     if (actions.delete(action) && actions.size === 0) {
       listeners.delete(signal);
-      registration[DISPOSE]();
+      registration[Symbol.dispose]();
     }
   };
 }

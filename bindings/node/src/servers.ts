@@ -1,7 +1,5 @@
 // Checks the address of a client, and its options for logins and TLS.
 
-import { readFileSync } from "node:fs";
-import { createRequire } from "node:module";
 import { isUint8Array } from "node:util/types";
 
 import { flag, onlyOptions, text } from "./arguments.js";
@@ -227,24 +225,5 @@ function pem(name: string, value: unknown): string | undefined {
 function authoritiesOfNode(): string {
   // Load `node:tls` only here, since that takes milliseconds, which programs without TLS need not
   // pay.
-  const tls = createRequire(__filename)("node:tls") as {
-    rootCertificates: string[];
-    getCACertificates?: () => string[];
-  };
-  const certificates = tls.getCACertificates?.() ?? [...tls.rootCertificates, extraAuthorities()];
-  return certificates.join("\n");
-}
-
-/**
- * Reads the certificates in `NODE_EXTRA_CA_CERTS`. Before version 22.15, Node.js does not expose
- * what it has read from that file.
- */
-function extraAuthorities(): string {
-  const path = process.env.NODE_EXTRA_CA_CERTS;
-  try {
-    return path ? readFileSync(path, "utf8") : "";
-  } catch {
-    // Node.js has already warned about the unreadable file, and also goes on without it.
-    return "";
-  }
+  return process.getBuiltinModule("node:tls").getCACertificates().join("\n");
 }

@@ -16,7 +16,7 @@ import { Batcher, BatchError, fenceTable, TenureError } from "tenure";
 import { run, scriptOf } from "./support/programs.mjs";
 import { startProxy } from "./support/proxy.mjs";
 import { addressOf, connect, connectRival, server, TTL, uniqueKey } from "./support/servers.mjs";
-import { deferred, isPending, PATIENCE, rejection, until } from "./support/waits.mjs";
+import { isPending, PATIENCE, rejection, until } from "./support/waits.mjs";
 
 const WAIT = 1_000;
 
@@ -52,7 +52,7 @@ function scripted(t, work = echo, settings = {}) {
   const waits = [];
   const lockOf = (key) => ({
     async run(serve, options) {
-      const { promise, resolve, reject } = deferred();
+      const { promise, resolve, reject } = Promise.withResolvers();
       waits.push({ ...options, grant: resolve, refuse: reject });
       await promise;
       return serve({ key });
@@ -163,7 +163,7 @@ test("calls share one listener on a signal, and leave none", async (t) => {
 });
 
 test("a latecomer joins the next batch, and its wait does not end the work", async (t) => {
-  const work = deferred();
+  const work = Promise.withResolvers();
   const { batcher, batches, waits, pass } = scripted(t, () => work.promise);
   const first = rejection(batcher.submit("k", "a", 1));
   await pass(WAIT - 100);
@@ -316,7 +316,7 @@ test("a cancelled batch takes nothing", async (t) => {
 });
 
 test("a signal withdraws an order until it is moved, and not after that", async (t) => {
-  const work = deferred();
+  const work = Promise.withResolvers();
   const { batcher, batches, waits, pass } = scripted(t, () => work.promise, { maxSize: 2 });
   const [early, late] = [new AbortController(), new AbortController()];
   const submit = (id, { signal }) => batcher.submit("k", id, 1, { signal });
@@ -335,7 +335,7 @@ test("a signal withdraws an order until it is moved, and not after that", async 
 });
 
 test("neither its wait nor its old batch ends an order that was moved", async (t) => {
-  const work = deferred();
+  const work = Promise.withResolvers();
   const { batcher, batches, waits, pass } = scripted(t, () => work.promise, { maxSize: 2 });
   const [moved, leftBehind] = lineUp(batcher, ["ab"]);
   const refused = rejection(leftBehind);

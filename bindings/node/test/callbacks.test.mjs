@@ -6,7 +6,7 @@ import { inspect } from "node:util";
 
 import { run } from "./support/programs.mjs";
 import { addressOf, connect, PASSWORD, server, uniqueKey, url } from "./support/servers.mjs";
-import { deferred, rejection, until } from "./support/waits.mjs";
+import { rejection, until } from "./support/waits.mjs";
 
 const SECRET = "hunter2 @/?#&%+,redis://é";
 
@@ -77,7 +77,7 @@ test("an onEvent that throws or rejects ends neither the process nor the events"
 
 test("a lease outlasts a rotation, and credentials that fail or hang", async (t) => {
   const username = await createUser(t);
-  const hanging = deferred();
+  const hanging = Promise.withResolvers();
   let provider = async () => ({ username, password: SECRET });
   const { client, events } = observe(t, url, { credentials: () => provider() });
   await client.lock(username).run(async (guard) => {

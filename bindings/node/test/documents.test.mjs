@@ -24,16 +24,15 @@ import { PATIENCE } from "./support/waits.mjs";
 
 const PRINTED_ADDRESS = "redis://127.0.0.1:6379";
 
-/** Drops the comments, and rewrites `await using` for Node.js 20. */
-async function transpile(source) {
-  const { code } = await transform(source, { target: "node20", minifyWhitespace: true });
+async function withoutComments(source) {
+  const { code } = await transform(source, { minifyWhitespace: true });
   return code;
 }
 
 /** Returns what the source prints. It must end by itself, without a warning. */
 async function run(source) {
   assert.deepEqual(new Set(source.match(/redis[\w+-]*:\/\/[^"]*/g)), new Set([PRINTED_ADDRESS]));
-  const code = await transpile(source.replaceAll(PRINTED_ADDRESS, url));
+  const code = source.replaceAll(PRINTED_ADDRESS, url);
   const { stdout, stderr } = await promisify(execFile)(
     process.execPath,
     ["--input-type=module", "--test-reporter=tap", "--eval", code],
@@ -144,7 +143,7 @@ for (const [english, chinese] of [
   ["docs/node-reference.md", "docs/zh-CN/node-reference.md"],
 ]) {
   test(`the code of ${chinese} differs only in its comments`, async () => {
-    const codeOf = (page) => Promise.all(snippets(page).map(transpile));
+    const codeOf = (page) => Promise.all(snippets(page).map(withoutComments));
     assert.deepEqual(await codeOf(chinese), await codeOf(english));
   });
 }

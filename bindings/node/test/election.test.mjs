@@ -10,7 +10,7 @@ import { load, snippets } from "./support/manual.mjs";
 import { run } from "./support/programs.mjs";
 import { startProxy } from "./support/proxy.mjs";
 import { addressOf, connect, connectRival, server, uniqueKey } from "./support/servers.mjs";
-import { aborted, deferred, isPending, PATIENCE, rejection, until } from "./support/waits.mjs";
+import { aborted, isPending, PATIENCE, rejection, until } from "./support/waits.mjs";
 
 const never = () => assert.fail("the work has run");
 
@@ -78,8 +78,8 @@ for (const end of ["signal", "close"]) {
     const election = new Election(client.lock(key));
     const shutdown = new AbortController();
     const { signal } = shutdown;
-    const begun = deferred();
-    const finished = deferred();
+    const begun = Promise.withResolvers();
+    const finished = Promise.withResolvers();
     const work = async (term) => {
       begun.resolve(term);
       try {

@@ -5,12 +5,12 @@ import { test } from "node:test";
 import { inspect } from "node:util";
 
 import { connect, server, uniqueKey, url } from "./support/servers.mjs";
-import { deferred, rejection } from "./support/waits.mjs";
+import { rejection } from "./support/waits.mjs";
 
 test("only an inspection shows a foreign value", async (t) => {
   const key = uniqueKey();
   await server.set(key, "S3CRET-session");
-  const { promise: warning, resolve: onEvent } = deferred();
+  const { promise: warning, resolve: onEvent } = Promise.withResolvers();
   const lock = connect(t, url, { onEvent, eventLevel: "warn" }).lock(key);
 
   const busy = await rejection(lock.acquire({ wait: 0 }));

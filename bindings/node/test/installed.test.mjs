@@ -196,7 +196,7 @@ main();`;
 
 async function bundle(outfile, settings) {
   const entryPoints = [write("bundled.js", BUNDLED_PROGRAM)];
-  const common = { bundle: true, platform: "node", target: "node20", logLevel: "silent" };
+  const common = { bundle: true, platform: "node", target: "node26", logLevel: "silent" };
   await build({ ...common, ...settings, entryPoints, outfile: join(application, outfile) });
   return outfile;
 }

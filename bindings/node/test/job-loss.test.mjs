@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { Job, ScheduledJob } from "tenure";
 
 import { connect, server, uniqueKey } from "./support/servers.mjs";
-import { aborted, deferred, until } from "./support/waits.mjs";
+import { aborted, until } from "./support/waits.mjs";
 
 const TONIGHT = { name: "tonight" };
 const BRIEF = { maxHold: 2_000, minValidity: 0 };
@@ -51,7 +51,7 @@ test("a job that watches a lasting lease has succeeded", async (t) => {
 
 test("a job that finishes unaware of its loss has succeeded", async (t) => {
   const key = uniqueKey();
-  const lost = deferred();
+  const lost = Promise.withResolvers();
   const onEvent = ({ level, fields }) => level === "error" && fields.key === key && lost.resolve();
   const job = new Job(connect(t, undefined, { onEvent }).lock(key, BRIEF), TONIGHT);
   await job.run((run) => {
@@ -68,7 +68,7 @@ for (const [state, isWatching] of [
   test(`a scheduled run has ${state} after a loss that it ${isWatching ? "sees" : "misses"}`, async (t) => {
     const key = uniqueKey();
     const errors = [];
-    const lost = deferred();
+    const lost = Promise.withResolvers();
     function onError(error) {
       errors.push(error.code);
       lost.resolve();

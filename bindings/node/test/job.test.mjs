@@ -8,7 +8,7 @@ import { Job, readerOf } from "tenure";
 
 import { startProxy } from "./support/proxy.mjs";
 import { addressOf, connect, connectRival, server, uniqueKey } from "./support/servers.mjs";
-import { deferred, isPending, PATIENCE, rejection, until } from "./support/waits.mjs";
+import { isPending, PATIENCE, rejection, until } from "./support/waits.mjs";
 
 const V1 = { name: "v1" };
 
@@ -30,8 +30,8 @@ async function lastRun(key) {
 
 /** Begins a run, which lasts until the test settles `end`. */
 async function hold(job) {
-  const begun = deferred();
-  const end = deferred();
+  const begun = Promise.withResolvers();
+  const end = Promise.withResolvers();
   const result = job.run((run) => {
     begun.resolve(run);
     return end.promise;

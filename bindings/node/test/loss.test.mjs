@@ -8,7 +8,7 @@ import { TenureError } from "tenure";
 
 import { start } from "./support/programs.mjs";
 import { connect, server, TTL, uniqueKey } from "./support/servers.mjs";
-import { aborted, deferred, isPending, rejection, until } from "./support/waits.mjs";
+import { aborted, isPending, rejection, until } from "./support/waits.mjs";
 
 const GONE = { code: "lost", reason: "gone" };
 
@@ -71,7 +71,7 @@ test("each way to read a saved signal asks the engine", async (t) => {
 test("run awaits its work after a loss, then rejects, and spares the new holder", async (t) => {
   const key = uniqueKey();
   const client = connect(t);
-  const [isLost, mayEnd] = [deferred(), deferred()];
+  const [isLost, mayEnd] = [Promise.withResolvers(), Promise.withResolvers()];
   const work = client.lock(key).run(async ({ signal }) => {
     await server.set(key, "another", "PX", TTL);
     isLost.resolve(await aborted(signal));

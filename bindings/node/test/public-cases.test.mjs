@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { scriptOf, start } from "./support/programs.mjs";
 import { startProxy } from "./support/proxy.mjs";
 import { connect, connectRival, server, uniqueKey } from "./support/servers.mjs";
-import { aborted, deferred, isPending, rejection, until } from "./support/waits.mjs";
+import { aborted, isPending, rejection, until } from "./support/waits.mjs";
 
 // Side by side, so that the time passes only once.
 describe("while real time passes", { concurrency: true }, () => {
@@ -145,7 +145,7 @@ test("a wait that is aborted during a hand-over leaves no entry and no key", asy
 test("a close during work ends the waits, and the lock lasts until the work ends", async (t) => {
   const key = uniqueKey();
   const client = connect(t);
-  const [begun, mayEnd] = [deferred(), deferred()];
+  const [begun, mayEnd] = [Promise.withResolvers(), Promise.withResolvers()];
   const work = client.lock(key).run(async (guard) => {
     begun.resolve(guard);
     await mayEnd.promise;
@@ -174,7 +174,7 @@ test("100 callers of one semaphore keep its limit, and each releases only its pe
   const semaphore = connect(t).semaphore(key, 3);
   const permit = semaphore.permit();
   const slots = new Set();
-  const isFull = deferred();
+  const isFull = Promise.withResolvers();
   async function work(guard) {
     const [slot] = guard.slots;
     assert.ok(slot < 3 && !slots.has(slot), `slot ${slot} is not free`);

@@ -19,9 +19,10 @@ const TLS = {
     socketTimeout timeout ALPNCallback SNICallback dhparam honorCipherOrder requestCert
     sessionIdContext sessionTimeout ticketKeys enableTrace minDHSize session`),
   refused: words(`
-    ALPNProtocols allowPartialTrustChain checkServerIdentity ciphers clientCertEngine crl ecdhCurve
-    fd maxVersion minVersion passphrase pfx privateKeyEngine privateKeyIdentifier pskCallback
-    secureContext secureOptions secureProtocol sigalgs socket`),
+    ALPNProtocols allowPartialTrustChain blockList certificateCompression checkServerIdentity
+    ciphers clientCertEngine crl ecdhCurve fd handle maxVersion minVersion passphrase pfx
+    privateKeyEngine privateKeyIdentifier pskCallback requestOCSP secureContext secureOptions
+    secureProtocol sigalgs socket typeOfService`),
 };
 
 const IOREDIS = {
@@ -88,7 +89,11 @@ const DECLARATIONS = `
 /** The names of the options in each of those types. */
 function declaredOptions() {
   const name = fileURLToPath(new URL("declarations.ts", import.meta.url));
-  const options = { module: ts.ModuleKind.Node16, target: ts.ScriptTarget.ES2022, types: ["node"] };
+  const options = {
+    module: ts.ModuleKind.NodeNext,
+    target: ts.ScriptTarget.ESNext,
+    types: ["node"],
+  };
   const host = ts.createCompilerHost(options);
   const { readFile } = host;
   host.readFile = (path) => (path === name ? DECLARATIONS : readFile(path));

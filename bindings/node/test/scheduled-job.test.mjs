@@ -9,7 +9,7 @@ import { Job, readerOf, ScheduledJob } from "tenure";
 import { lastRun, missThisYear, storeRun, YEAR } from "./support/jobs.mjs";
 import { start } from "./support/programs.mjs";
 import { addressOf, connect, server, uniqueKey, url } from "./support/servers.mjs";
-import { aborted, deferred, isPending, until } from "./support/waits.mjs";
+import { aborted, isPending, until } from "./support/waits.mjs";
 
 const never = () => assert.fail("the work has run");
 
@@ -53,7 +53,7 @@ test("a scheduled job shares its record with Job, and takes over from a former s
   const former = { cron: "0 0 1 1 *", zone: "UTC" };
   await server.set(`{${key}}:tenure.run.cron`, "7 0 1 succeeded 5 - other 60000000 UTC 0 0 1 1 *");
   const period = { cron: "0 0 0 1 7 *", zone: "UTC", was: former.cron };
-  const ran = deferred();
+  const ran = Promise.withResolvers();
   const job = new ScheduledJob(lock, { ...period, catchUp: 2 * YEAR }, ran.resolve);
   job.start();
   assert.match((await ran.promise).scheduled.toISOString(), /-07-01T00:00:00/);
@@ -76,8 +76,8 @@ test("a time that was missed minutes ago is caught up by default", async (t) => 
 });
 
 test("stop after a restart waits for the run of the earlier loop", async (t) => {
-  const begun = deferred();
-  const proceed = deferred();
+  const begun = Promise.withResolvers();
+  const proceed = Promise.withResolvers();
   t.after(proceed.resolve);
   const { job, key } = await startDue(t, {}, () => {
     begun.resolve();
@@ -95,8 +95,8 @@ test("stop after a restart waits for the run of the earlier loop", async (t) => 
 });
 
 test("stop waits for a running job, which takes another lock and commits", async (t) => {
-  const begun = deferred();
-  const proceed = deferred();
+  const begun = Promise.withResolvers();
+  const proceed = Promise.withResolvers();
   const { job, key, errors } = await startDue(t, {}, async (run, { client }) => {
     begun.resolve();
     await proceed.promise;
@@ -129,7 +129,7 @@ test("stop inside the work resolves, and the job can start again", async (t) => 
 
 test("an error of the work is reported and retried, and onError may await stop", async (t) => {
   const errors = [];
-  const stopped = deferred();
+  const stopped = Promise.withResolvers();
   const onError = async (error) => {
     if (errors.push(error) === 2) {
       stopped.resolve(await job.stop());
@@ -144,7 +144,7 @@ test("an error of the work is reported and retried, and onError may await stop",
 });
 
 test("a loss is reported once, while the work still hangs", async (t) => {
-  const proceed = deferred();
+  const proceed = Promise.withResolvers();
   const { job, key, errors } = await startDue(t, { retries: 1 }, async (run) => {
     if (run.attempt === 1) {
       await Promise.all([aborted(run.signal), server.del(run.key), proceed.promise]);
@@ -161,7 +161,7 @@ test("a loss is reported once, while the work still hangs", async (t) => {
 });
 
 test("an error of the lock is reported, and stop ends the pause after it", async (t) => {
-  const reported = deferred();
+  const reported = Promise.withResolvers();
   const lock = connect(t, url.replace("//", "//nobody:wrong@")).lock(uniqueKey());
   const job = new ScheduledJob(lock, { every: 1_000, onError: reported.resolve }, never);
   job.start();
@@ -170,8 +170,8 @@ test("an error of the lock is reported, and stop ends the pause after it", async
 });
 
 test("a closed client ends the loop, after a running job is recorded", async (t) => {
-  const begun = deferred();
-  const proceed = deferred();
+  const begun = Promise.withResolvers();
+  const proceed = Promise.withResolvers();
   const { job, key, client, errors } = await startDue(t, {}, () => {
     begun.resolve();
     return proceed.promise;

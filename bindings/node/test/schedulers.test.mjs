@@ -65,7 +65,7 @@ function moduleOf(code, key) {
     .replace("./reports.js", reports)
     .replaceAll(/from "(.*)"/g, (_, name) => `from "${import.meta.resolve(name)}"`);
   const tsconfigRaw = { compilerOptions: { experimentalDecorators: true } };
-  return urlOf(transformSync(source, { loader: "ts", target: "node20", tsconfigRaw }).code);
+  return urlOf(transformSync(source, { loader: "ts", target: "node26", tsconfigRaw }).code);
 }
 
 /**

@@ -10,7 +10,7 @@ import { lastRun, missThisYear, storeRun, YEAR } from "./support/jobs.mjs";
 import { start } from "./support/programs.mjs";
 import { startProxy } from "./support/proxy.mjs";
 import { connect, connectRival, server, uniqueKey, url } from "./support/servers.mjs";
-import { deferred, isPending, rejection, until } from "./support/waits.mjs";
+import { isPending, rejection, until } from "./support/waits.mjs";
 
 /** A lease that ends within a test, unless it is renewed. */
 const BRIEF = { ttl: 2_000, minValidity: 0 };
@@ -103,7 +103,7 @@ test("stop waits for a result through an outage, while close gives up and a wait
   const proxy = await startProxy(t);
   const [stoppedKey, closedKey] = [uniqueKey(), uniqueKey()];
   const due = { ...(await missThisYear(stoppedKey)), retries: 1 };
-  const outage = deferred();
+  const outage = Promise.withResolvers();
   let running = 0;
   function work() {
     running += 1;

@@ -9,7 +9,7 @@ import { Batcher, Election, Job, ScheduledJob } from "tenure";
 import { run } from "./support/programs.mjs";
 import { startProxy } from "./support/proxy.mjs";
 import { connect, server, uniqueKey, url } from "./support/servers.mjs";
-import { deferred, isPending, until } from "./support/waits.mjs";
+import { isPending, until } from "./support/waits.mjs";
 
 const ORDERS = [1, 2, 3, 4, 5];
 const FAILED_COMMAND = { code: "invalid", message: /command 1/ };
@@ -51,7 +51,7 @@ const HOLDS = {
   },
   async "a scheduled job"(client, key, work) {
     const errors = [];
-    const stopped = deferred();
+    const stopped = Promise.withResolvers();
     const options = { every: 1_000, onError: (error) => errors.push(error) };
     const job = new ScheduledJob(client.lock(key), options, async (run) => {
       await job.stop();

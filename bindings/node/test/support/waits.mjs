@@ -35,13 +35,6 @@ export function rejection(promise) {
   );
 }
 
-/** Like `Promise.withResolvers`, which Node.js 20 lacks. */
-export function deferred() {
-  const parts = {};
-  parts.promise = new Promise((resolve, reject) => Object.assign(parts, { resolve, reject }));
-  return parts;
-}
-
 /** Whether the promise is still pending after a turn of the event loop. */
 export function isPending(promise) {
   const settled = () => false;
