@@ -16,7 +16,6 @@ use crate::{go, install, installed, newest, system};
 
 pub(crate) fn build(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
     install::servers::mysql(invocation.options)?;
-    installers::install_node(invocation.options)?;
     let copy = copy_sources(PINNED)?;
     install::npm_packages(&copy.join("node"))?;
     generate_prisma(&copy)?;

@@ -8,8 +8,6 @@ use std::process::Command;
 use super::stand_in;
 use crate::command::{CommandFailure, root, run_quietly};
 use crate::files::write;
-use crate::install::InstallOptions;
-use crate::install::conda::{self, CondaPackage};
 use crate::installed::{self, readme};
 
 /// The name of a package manager, and its version.
@@ -19,25 +17,10 @@ pub(super) const CURRENT: [Installer; 2] = [("npm", "12.2.3"), PNPM];
 
 const PNPM: Installer = ("pnpm", "12.31.0");
 
-/// Node.js 20 and 22 come with npm 10, and Node.js 24 with npm 11.
-pub(super) const EARLIER: [Installer; 2] = [("npm", "10.9.11"), ("npm", "11.21.3")];
+/// Node.js 26 comes with npm 11.
+pub(super) const EARLIER: [Installer; 1] = [("npm", "11.21.3")];
 
 pub(super) const NEWEST: [Installer; 2] = [("npm", "latest"), ("pnpm", "latest")];
-
-/// npm 12 needs a newer Node.js than the other suites do.
-const NODE: CondaPackage<'_> = CondaPackage { name: "nodejs", version: "24.16.0" };
-
-pub(super) fn install_node(options: InstallOptions) -> Result<(), CommandFailure> {
-    let directory = NODE.tool_dir();
-    if directory.join("bin/node").is_file() {
-        return Ok(());
-    }
-    let advice = format!("unpack Node.js {} into {}", NODE.version, directory.display());
-    if options.install {
-        return conda::install(&NODE, &directory, &advice);
-    }
-    Err(CommandFailure::new(format!("{NODE} is missing; add --install, or {advice}")))
-}
 
 /// Takes seconds, since nothing is compiled. `directory` is emptied first.
 pub(super) fn with_stand_in(
@@ -148,8 +131,6 @@ impl Place {
 
     fn command(&self, program: &str) -> Command {
         let mut path = self.0.join("node_modules/.bin").into_os_string();
-        path.push(":");
-        path.push(NODE.tool_dir().join("bin"));
         path.push(":");
         path.push(env::var_os("PATH").unwrap_or_default());
         let mut command = Command::new(program);
