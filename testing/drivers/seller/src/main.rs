@@ -5,7 +5,7 @@ use std::error::Error;
 use std::time::Duration;
 use std::{env, io, process};
 
-use sqlx::{AnyPool, Executor, Row};
+use sqlx::{AnyPool, AssertSqlSafe, Executor, Row};
 use tenure::error::{ErrorKind, GuardError};
 use tenure::fence::Dialect;
 use tenure::{Client, LockGuard};
@@ -67,7 +67,7 @@ impl Shop {
         checkpoint("reading", sale).await;
         if self.is_guarded {
             let run = async |sql: String| {
-                let row = tx.fetch_optional(sql.as_str()).await?;
+                let row = tx.fetch_optional(AssertSqlSafe(sql)).await?;
                 row.map(|row| row.try_get::<i64, _>(0)).transpose()
             };
             guard.fence(self.dialect, run).await?;
@@ -75,8 +75,8 @@ impl Shop {
         let left: i64 = sqlx::query_scalar("SELECT items FROM stock").fetch_one(&mut *tx).await?;
         checkpoint("writing", sale).await;
         // The two dialects have different placeholders.
-        tx.execute(format!("UPDATE stock SET items = {}", left - 1).as_str()).await?;
-        tx.execute(format!("INSERT INTO sales VALUES ('{sale}')").as_str()).await?;
+        tx.execute(AssertSqlSafe(format!("UPDATE stock SET items = {}", left - 1))).await?;
+        tx.execute(AssertSqlSafe(format!("INSERT INTO sales VALUES ('{sale}')"))).await?;
         Ok(tx.commit().await?)
     }
 }

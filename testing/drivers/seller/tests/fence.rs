@@ -4,7 +4,9 @@
 use std::time::Duration;
 use std::{env, process};
 
-use sqlx::{Connection as _, Executor as _, MySqlConnection, PgConnection, Row as _};
+use sqlx::{
+    AssertSqlSafe, Connection as _, Executor as _, MySqlConnection, PgConnection, Row as _,
+};
 use tenure::error::{GuardError, LossReason};
 use tenure::fence::{Dialect, FENCE_TABLE};
 use tenure::{Client, Lock, LockGuard};
@@ -83,13 +85,19 @@ async fn autocommit_is_bad_input() {
         let fenced = match db {
             Database::PostgreSql(mut db) => {
                 let run = async |sql: String| {
-                    db.fetch_optional(&*sql).await?.map(|row| row.try_get(0)).transpose()
+                    db.fetch_optional(AssertSqlSafe(sql))
+                        .await?
+                        .map(|row| row.try_get(0))
+                        .transpose()
                 };
                 guard.fence(Dialect::PostgreSql, run).await
             }
             Database::MySql(mut db) => {
                 let run = async |sql: String| {
-                    db.fetch_optional(&*sql).await?.map(|row| row.try_get(0)).transpose()
+                    db.fetch_optional(AssertSqlSafe(sql))
+                        .await?
+                        .map(|row| row.try_get(0))
+                        .transpose()
                 };
                 guard.fence(Dialect::MySql, run).await
             }
@@ -125,7 +133,10 @@ impl Database {
             Self::PostgreSql(db) => {
                 let mut tx = db.begin().await.unwrap();
                 let run = async |sql: String| {
-                    tx.fetch_optional(&*sql).await?.map(|row| row.try_get(0)).transpose()
+                    tx.fetch_optional(AssertSqlSafe(sql))
+                        .await?
+                        .map(|row| row.try_get(0))
+                        .transpose()
                 };
                 guard.fence(Dialect::PostgreSql, run).await?;
                 tx.commit().await.unwrap();
@@ -133,7 +144,10 @@ impl Database {
             Self::MySql(db) => {
                 let mut tx = db.begin().await.unwrap();
                 let run = async |sql: String| {
-                    tx.fetch_optional(&*sql).await?.map(|row| row.try_get(0)).transpose()
+                    tx.fetch_optional(AssertSqlSafe(sql))
+                        .await?
+                        .map(|row| row.try_get(0))
+                        .transpose()
                 };
                 guard.fence(Dialect::MySql, run).await?;
                 tx.commit().await.unwrap();
@@ -152,8 +166,8 @@ impl Database {
 
     async fn run(&mut self, sql: &str) {
         let ran = match self {
-            Self::PostgreSql(db) => db.execute(sql).await.map(drop),
-            Self::MySql(db) => db.execute(sql).await.map(drop),
+            Self::PostgreSql(db) => db.execute(AssertSqlSafe(sql)).await.map(drop),
+            Self::MySql(db) => db.execute(AssertSqlSafe(sql)).await.map(drop),
         };
         ran.expect(sql);
     }
