@@ -109,6 +109,10 @@ pub(super) fn share_dependencies(workspace: &Path) -> Result<(), Trouble> {
     for line in tree.lines().collect::<BTreeSet<_>>() {
         // The lines of the workspace's own packages also have a path.
         let [name, version, features] = line.split(' ').collect::<Vec<_>>()[..] else { continue };
+        // A workspace links only one SQLite, and the release may need another version of it.
+        if name == "rusqlite" {
+            continue;
+        }
         let version = version.trim_start_matches('v');
         let features: Vec<_> = features.split_terminator(',').collect();
         // A crate may be there in two versions.

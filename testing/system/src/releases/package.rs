@@ -91,6 +91,10 @@ fn manifest(root: &Path) -> String {
     let released = described(&last::source(), "tenure");
     let features: Vec<_> = features(&released).into_iter().map(|(name, _)| name).collect();
     let library = root.join("crates/tenure");
+    // A program links only one SQLite, so it must take the library's version.
+    let used = described(root, "tenure");
+    let mut dependencies = used["dependencies"].as_array().into_iter().flatten();
+    let rusqlite = &dependencies.find(|it| it["name"] == "rusqlite").expect("rusqlite")["req"];
     format!(
         r#"[workspace]
 members = ["crates/{FEATURES}"]
@@ -104,7 +108,7 @@ tenure = {{ path = {library:?}, features = {features:?} }}
 anyhow = "1"
 futures-core = {{ version = "0.3", default-features = false }}
 redis = {{ version = "1", default-features = false }}
-rusqlite = {{ version = "*", default-features = false }}
+rusqlite = {{ version = {rusqlite}, default-features = false }}
 rustls = {{ version = "0.23", default-features = false }}
 serde_core = {{ version = "1", default-features = false }}
 sha1_smol = "1"

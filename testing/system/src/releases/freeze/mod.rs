@@ -15,8 +15,8 @@ use crate::releases::build::{self, checks_dir, output};
 use crate::releases::last::{self, COMMIT};
 use crate::releases::package::Package;
 
-/// The version of rustdoc's JSON that this module reads: that of Rust 1.95.
-const FORMAT_VERSION: u64 = 57;
+/// The version of rustdoc's JSON that this module reads: that of Rust 1.100.
+const FORMAT_VERSION: u64 = 61;
 
 /// Writes the release's `api.rs`, and proves that it compiles against the release.
 pub(crate) fn run() -> Result<(), String> {
@@ -55,7 +55,7 @@ fn documented() -> Result<[Value; 2], String> {
         if version != FORMAT_VERSION {
             return Err(format!(
                 "rustdoc writes JSON of version {version}, and this program reads version \
-                 {FORMAT_VERSION}: use Rust 1.95, or update testing/system/src/releases/freeze"
+                 {FORMAT_VERSION}: use Rust 1.100, or update testing/system/src/releases/freeze"
             ));
         }
         Ok(json)
