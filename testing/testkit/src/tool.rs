@@ -33,10 +33,10 @@ impl Tool {
     #[must_use]
     pub fn built() -> &'static Self {
         static BUILT: LazyLock<Tool> = LazyLock::new(|| {
-            // Older versions of Cargo set the variable only at compile time.
+            // The variable is missing if xtask starts a test, which is five levels below the command.
             let program = env::var_os("CARGO_BIN_EXE_tenure").map(PathBuf::from).or_else(|| {
                 let own = env::current_exe().ok()?;
-                own.ancestors().take(3).map(|dir| dir.join("tenure")).find(|path| path.is_file())
+                own.ancestors().take(6).map(|dir| dir.join("tenure")).find(|path| path.is_file())
             });
             Tool::new("today", program.expect("the command is missing: run `cargo build`"))
         });

@@ -118,8 +118,7 @@ pub(crate) fn run(part: Part, invocation: Invocation<'_>) -> Result<(), CommandF
 /// The command that starts the test program whose first file this is.
 pub(crate) fn program(source: &str) -> Result<Command, CommandFailure> {
     let build = suite_that_builds(source);
-    let program = programs(build, |first_file| first_file == Path::new(source))?.pop();
-    program.ok_or_else(|| CommandFailure::new(format!("cargo has built no tests of {source}")))
+    Ok(programs(build, |first_file| first_file == Path::new(source))?.swap_remove(0))
 }
 
 pub(crate) fn doc_tests(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
@@ -133,7 +132,8 @@ pub(crate) fn of_xtask(invocation: Invocation<'_>) -> Result<(), CommandFailure>
     run_all(vec![cargo(&["test", "--package", "xtask", "--"])], invocation)
 }
 
-/// The commands that start test programs, which are selected by their first file.
+/// The commands that start test programs, which are selected by their first file. There is at least
+/// one, so that a suite cannot pass by running nothing.
 fn programs(
     build: &str,
     is_wanted: impl Fn(&Path) -> bool,
@@ -142,6 +142,9 @@ fn programs(
     let messages = fs::read_to_string(&list).map_err(|error| CommandFailure::at(&list, &error))?;
     let mut programs: Vec<_> = messages.lines().filter_map(TestProgram::read).collect();
     programs.retain(|program| is_wanted(program.source));
+    if programs.is_empty() {
+        return Err(CommandFailure::new(format!("{} lists no such test program", list.display())));
+    }
     programs.sort_by_key(|program| program.source);
     Ok(programs.iter().map(TestProgram::command).collect())
 }
@@ -172,8 +175,9 @@ impl<'a> TestProgram<'a> {
             rest.split('"').next().map(Path::new)
         };
         let executable = path("executable")?;
-        // Cargo moves other programs out of this directory.
-        if !executable.parent()?.ends_with("deps") {
+        let (_, rest) = message.split_once(r#""profile":{"#)?;
+        let (profile, _) = rest.split_once('}')?;
+        if !profile.contains(r#""test":true"#) {
             return None;
         }
         let source = path("src_path")?;
@@ -200,22 +204,22 @@ mod tests {
     use super::{PARTS, Part, TestProgram};
     use crate::command::root;
 
-    fn message(executable: &str) -> String {
+    fn message(executable: &str, is_test: bool) -> String {
         let package = root().join("crates/cli");
         let package = package.display();
         format!(
-            r#"{{"manifest_path":"{package}/Cargo.toml","target":{{"src_path":"{package}/src/main.rs"}},"executable":{executable}}}"#
+            r#"{{"manifest_path":"{package}/Cargo.toml","target":{{"src_path":"{package}/src/main.rs","test":true}},"profile":{{"test":{is_test}}},"executable":{executable}}}"#
         )
     }
 
     #[test]
     fn only_test_programs_are_read() {
-        let of_test = message(r#""/target/debug/deps/tenure-01""#);
+        let of_test = message(r#""/target/debug/build/tenure-cli/01/out/tenure-01""#, true);
         let program = TestProgram::read(&of_test).unwrap();
         assert_eq!(program.source, Path::new("crates/cli/src/main.rs"));
         assert_eq!(program.package, root().join("crates/cli"));
         for other in ["null", r#""/target/debug/tenure""#, r#""/target/debug/examples/threads""#] {
-            assert_eq!(TestProgram::read(&message(other)), None);
+            assert_eq!(TestProgram::read(&message(other, false)), None);
         }
     }
 
