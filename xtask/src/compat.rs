@@ -76,8 +76,8 @@ pub(crate) fn node(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
     let signatures = package.join("test/api.mts");
     copy(&root().join(SIGNATURES).join("api.mts"), &signatures)?;
     let mut tsc = node::tool("tsc");
-    tsc.args(["--strict", "--noEmit", "--skipLibCheck", "--module", "nodenext"]);
-    tsc.args(["--target", "es2022", "--lib", "es2023,esnext.disposable", "--types", "node"]);
+    tsc.args(["--ignoreConfig", "--strict", "--noEmit", "--skipLibCheck", "--module", "nodenext"]);
+    tsc.args(["--target", "es2025", "--lib", "es2025,esnext.disposable", "--types", "node"]);
     let types = run(tsc.arg(signatures).current_dir(package.join("test")));
 
     let mut arguments = invocation.args.to_vec();

@@ -40,7 +40,7 @@ fn stage_javascript(staged: &Path) -> Result<(), CommandFailure> {
     let install = ["ci", "--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund"];
     run_quietly(npm().args(install).arg("--include=dev").current_dir(&package))?;
     let mut tsc = Command::new("node");
-    tsc.args(["node_modules/typescript/bin/tsc", "--outDir"]).arg(staged.join("dist"));
+    tsc.args(["node_modules/@typescript/native/bin/tsc", "--outDir"]).arg(staged.join("dist"));
     run(tsc.current_dir(&package))?;
     for name in ["package.json", "README.md"] {
         files::copy_into(&package.join(name), staged)?;
