@@ -458,6 +458,38 @@ func TestACommitOverTheUsersClientNeedsItsReceiptAfterAReplicaWasGivenUp(t *test
 	})
 }
 
+// The replica may have come back and been promoted, as in a rolling upgrade.
+func TestAClientReconnectsIfALostReplicaHasComeAndLeftUnseen(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		u, replica := w.withReplica()
+		var syncs atomic.Int64
+		w.pretend(func(address string, c command) any {
+			reply := replica.answer(address, c)
+			if len(c) == 1 && c[0] == "info" {
+				return fmt.Sprintf("%sconnected_slaves:0\r\nsync_full:%d\r\n", reply, syncs.Load())
+			}
+			return reply
+		})
+		dialsOfALock := func() int {
+			time.Sleep(2 * time.Second)
+			dials := u.countDials()
+			began := time.Now()
+			w.ok(w.hold(u.lock).Release(w.Context()))
+			w.check(time.Since(began) < 100*time.Millisecond, "the lock has taken %v", time.Since(began))
+			return u.countDials() - dials
+		}
+		dialsOfALock()
+		replica.fail("gone")
+		w.stalls(func() error { return w.hold(u.lock).Release(w.Context()) })
+		dialsOfALock()
+		w.check(dialsOfALock() == 0, "it has reconnected without a reason")
+
+		syncs.Add(1)
+
+		w.check(dialsOfALock() > 0, "it has kept its connections")
+	})
+}
+
 // The older connection may lead to a former primary.
 func TestAWriteOnAnOlderConnectionIsRepeatedAfterItsReplicaWasGivenUp(t *testing.T) {
 	onOneServer(t, func(w *world) {

@@ -33,6 +33,11 @@ type State struct {
 	offset   int64
 	// nextLook is zero until the server has shown its role, since a proxy may hang up on INFO.
 	nextLook clock.Instant
+	// hasLostReplica says that a replica was given up at a single address.
+	hasLostReplica bool
+	// departures is how often a follower had left the primary by the latest look that shows this, if hasDepartures.
+	departures    int64
+	hasDepartures bool
 	// pauseEnds is until when no replica is counted, because WAIT does not work.
 	pauseEnds                         clock.Instant
 	lastFailure                       clock.Instant
@@ -133,6 +138,10 @@ func (s *State) ToAskFor() int {
 	return asked
 }
 
+// WatchesDepartures reports whether a due look must have all sections of INFO. A replica that was given up may come back
+// and be promoted between two looks, and only the server's statistics show that.
+func (s *State) WatchesDepartures() bool { return s.hasLostReplica && len(s.counted) == 0 }
+
 // TakeDueLook reports whether the next request must take a look along, and if so, plans the one after it.
 func (s *State) TakeDueLook(now clock.Instant) bool {
 	isDue := s.nextLook != 0 && now >= max(s.nextLook, s.pauseEnds)
@@ -182,6 +191,19 @@ func (s *State) RecordLook(now, sent clock.Instant, listing wire.Listing, witnes
 		}
 		replica.isAbsent = replica.wasLongUnheard(now) && witness().blamesReplicas(mayBeElecting(listing))
 	}
+	if listing.HasStatistics {
+		s.recordDepartures(now, max(0, listing.Departures))
+	}
+}
+
+// recordDepartures counts a replica that has come and left between two looks. Nobody knows when it left, so the next
+// write does not wait for it, but only makes the client follow the address.
+func (s *State) recordDepartures(now clock.Instant, departures int64) {
+	if s.hasDepartures && departures > s.departures && s.WatchesDepartures() {
+		s.counted = append(s.counted, counted{unheardSince: now.Add(-patience), isAbsent: true})
+	}
+	s.departures = departures
+	s.hasDepartures = true
 }
 
 func (s *State) countNew(listing wire.Listing) {
@@ -273,6 +295,7 @@ func (s *State) giveUpOverdue(
 	if !slices.ContainsFunc(s.counted, isOverdue) || !witness().blamesReplicas(!hasAnyConfirmed && mayBeElecting(listing)) {
 		return Warning{}
 	}
+	s.hasLostReplica = s.hasLostReplica || wait.IsAtSingleAddress
 	if s.heldOff == nil {
 		s.heldOff = map[Name]clock.Instant{}
 	}

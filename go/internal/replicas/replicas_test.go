@@ -46,6 +46,7 @@ type bench struct {
 	*testing.T
 	state     State
 	now       clock.Instant
+	info      string
 	listing   wire.Listing
 	witness   Witness
 	roundTrip time.Duration
@@ -57,9 +58,13 @@ type bench struct {
 func (b *bench) take(words []string) {
 	switch words[0] {
 	case "primary":
-		b.listing = listing("master", words[1], words[2:]...)
+		b.show(info("master", words[1], words[2:]...))
+	case "syncs":
+		connected := strings.Count(b.info, ":ip=")
+		partial := b.span(words[1])/time.Millisecond - 1
+		b.show(b.info + fmt.Sprintf("connected_slaves:%d\r\nsync_full:1\r\nsync_partial_ok:%d\r\n", connected, partial))
 	case "demoted":
-		b.listing = listing("slave", "100", "a:1=100/0")
+		b.show(info("slave", "100", "a:1=100/0"))
 	case "hidden":
 		b.listing = wire.ReadListing(nil)
 	case "sentinels":
@@ -132,6 +137,8 @@ func (b *bench) answer(question string) string {
 		warnings := b.warnings
 		b.warnings = nil
 		return cmp.Or(strings.Join(warnings, ","), "none")
+	case "whole-info":
+		return map[bool]string{true: "yes", false: "no"}[b.state.WatchesDepartures()]
 	case "look":
 		return map[bool]string{true: "yes", false: "no"}[b.state.TakeDueLook(b.now)]
 	default:
@@ -147,14 +154,19 @@ func (b *bench) span(millis string) time.Duration {
 	return span
 }
 
-func listing(role, offset string, followers ...string) wire.Listing {
+func (b *bench) show(info string) {
+	b.info = info
+	b.listing = wire.ReadListing(info)
+}
+
+func info(role, offset string, followers ...string) string {
 	text := "# Replication\r\nrole:" + role + "\r\nslave_priority:100\r\n"
 	for i, follower := range followers {
 		state := map[bool]string{true: "send_bulk", false: "online"}[strings.HasSuffix(follower, "!")]
 		words := strings.FieldsFunc(follower, func(letter rune) bool { return strings.ContainsRune(":=/!", letter) })
 		text += fmt.Sprintf("slave%d:ip=%s,port=%s,state=%s,offset=%s,lag=%s\r\n", i, words[0], words[1], state, words[2], words[3])
 	}
-	return wire.ReadListing(text + "master_repl_offset:" + offset + "\r\n")
+	return text + "master_repl_offset:" + offset + "\r\n"
 }
 
 func list(names []Name) string {

@@ -72,10 +72,8 @@ func (p pipeline) dueLook(ctx context.Context, now clock.Instant, calls []*call)
 		return nil
 	case p.node.isEvictionLookDue(now, slices.ContainsFunc(calls, (*call).readsJob)):
 		return newLook(ctx)
-	case p.node.takeDueLook(now):
-		return newLookAtReplicas(ctx)
 	default:
-		return nil
+		return p.node.takeDueLook(ctx, now)
 	}
 }
 

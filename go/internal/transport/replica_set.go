@@ -54,11 +54,18 @@ func (t *Transport) NeedsReplicas(key string) bool {
 	return primary != nil && primary.mustConfirm()
 }
 
-// takeDueLook reports whether the next pipeline must take a look at the replicas along.
-func (n *node) takeDueLook(now clock.Instant) bool {
+// takeDueLook returns the look at the replicas that the next pipeline must take along, or nil.
+func (n *node) takeDueLook(ctx context.Context, now clock.Instant) *redis.Cmd {
 	n.replicas.mu.Lock()
 	defer n.replicas.mu.Unlock()
-	return n.replicas.rule.TakeDueLook(now)
+	switch {
+	case !n.replicas.rule.TakeDueLook(now):
+		return nil
+	case n.replicas.rule.WatchesDepartures():
+		return newLook(ctx)
+	default:
+		return newLookAtReplicas(ctx)
+	}
 }
 
 // countReplicas gives the rule the reply to a look that was sent at sent.
@@ -184,7 +191,7 @@ func (n *node) warnOfReplicas(warning replicas.Warning) {
 	for _, name := range warning.GaveUp {
 		replica := net.JoinHostPort(name.IP, name.Port)
 		if name == (replicas.Name{}) {
-			replica = "one that the sentinels seemed to be promoting"
+			replica = "one that left unseen, perhaps to be promoted"
 		}
 		logger.Warn("tenure: writes go on without a replica", "server", n.address, "replica", replica,
 			"advice", "a failover to it can lose locks and commits, so check that replica")

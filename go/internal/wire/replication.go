@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Listing is the section replication of a reply to INFO. It is zero if the server hides that, as proxies do.
+// Listing is what a reply to INFO shows of replication. It is zero if the server hides that, as proxies do.
 type Listing struct {
 	IsShown, IsPrimary bool
 	// Offset is the server's own replication offset.
@@ -15,6 +15,9 @@ type Listing struct {
 	// Followers are online and have acknowledged something, which leaves out a replica that still loads its first
 	// copy. The one that is furthest ahead comes first.
 	Followers []Follower
+	// Departures is how often a follower has left this server. It is known only with HasStatistics.
+	Departures    int64
+	HasStatistics bool
 }
 
 // Follower is a replica, or a migration tool that follows the primary as a replica would.
@@ -47,6 +50,12 @@ func ReadListing(reply any) Listing {
 			listing.IsPrimary = value == "master"
 		case name == "master_repl_offset":
 			listing.Offset = parseNumber(value)
+		// The server counts each follower that connects as a sync, so those that it no longer has are gone.
+		case name == "sync_full" || name == "sync_partial_ok":
+			listing.Departures += parseNumber(value)
+			listing.HasStatistics = true
+		case name == "connected_slaves":
+			listing.Departures -= parseNumber(value)
 		case strings.HasPrefix(name, "slave"):
 			if follower, isOnline := readFollower(value); isOnline && follower.Offset > 0 {
 				listing.Followers = append(listing.Followers, follower)

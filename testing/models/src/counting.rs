@@ -15,7 +15,7 @@
 //! The promoted replica has each confirmed write ([`Kind::AcknowledgedButLost`]), unless the client
 //! has given it up, or has never seen it level with the primary. A replica that was working when a
 //! partition began, and at the client's last look, has no such excuse: the client must not give it
-//! up.
+//! up. Neither has one that came back and was promoted at a single address, from the next look on.
 //!
 //! # What is not modelled
 //!
@@ -71,6 +71,8 @@ pub enum CountingFlaw {
     IgnoresSentinels,
     /// Looks count in full, although the client has not followed the address since.
     TrustsOldConnection,
+    /// The client does not ask how often replicas have left.
+    IgnoresDepartures,
 }
 
 /// What a partition does to the links of the replicas.
@@ -111,6 +113,8 @@ struct CountingState {
     /// When the client opened its connection.
     connected: Timestamp,
     partitioned_at: Option<Timestamp>,
+    /// How often a follower has hung up.
+    departures: u8,
     looks: u8,
     changes: u8,
 }
@@ -138,6 +142,8 @@ enum Standing {
     Protected,
     /// It was protected and working when a partition cut it off.
     CutOff,
+    /// It was working when the address moved, and the client had given up its last replica before.
+    Returned,
     /// It was given up while it was listed, and so stays out for the rest of the run.
     HeldOff,
 }
@@ -190,6 +196,7 @@ impl World for CountingModel {
             writer: Writer::Idle,
             connected: Timestamp::default(),
             partitioned_at: None,
+            departures: 0,
             looks: 0,
             changes: 0,
         }
@@ -222,7 +229,7 @@ impl World for CountingModel {
                 state.looks += 1;
                 state.now = state.now + Duration::from_secs(1);
                 let witness = self.witness(state);
-                let reply = state.info();
+                let reply = state.info() + &self.statistics(state);
                 let listing = Listing::read(&reply);
                 state.rule.record_look(state.now, state.now, &listing, || witness);
                 state.record_look();
@@ -288,17 +295,30 @@ impl CountingModel {
         let cut = if self.config.partition == Some(Partition::WithReplica) { 1 } else { 2 };
         let link =
             if self.moves_address() { ModelLink::Gone } else { ModelLink::SilentSince(state.now) };
+        let is_watching = self.moves_address() && state.rule.watches_departures();
         for follower in &mut state.followers[..cut] {
             if follower.link != ModelLink::Up {
                 continue;
             }
             follower.link = link;
+            state.departures += u8::from(link == ModelLink::Gone);
+            if is_watching && follower.standing == Standing::Unseen {
+                follower.standing = Standing::Returned;
+            }
             // One that has missed the last write or look was failing before, perhaps by its own fault.
             let was_failing = state.confirmed < state.offset || follower.is_missed;
             if follower.standing == Standing::Protected && !was_failing {
                 follower.standing = Standing::CutOff;
             }
         }
+    }
+
+    /// The lines of `INFO` that show how often followers have left.
+    fn statistics(&self, state: &CountingState) -> String {
+        if !self.moves_address() || self.config.flaw == Some(CountingFlaw::IgnoresDepartures) {
+            return String::new();
+        }
+        format!("sync_full:{}\r\nsync_partial_ok:0\r\nconnected_slaves:0\r\n", state.departures)
     }
 
     fn moves_address(&self) -> bool {
@@ -331,7 +351,8 @@ impl CountingModel {
             count: Some(count),
         };
         let witness = self.witness(state);
-        let reply = state.info();
+        // A reconnection precedes a `WAIT` that gives up a replica, and its look has statistics.
+        let reply = state.info() + &self.statistics(state);
         let (verdict, warning) =
             state.rule.judge(state.now, wait, &Listing::read(&reply), || witness);
         state.record_look();
@@ -351,9 +372,12 @@ impl CountingModel {
                 count >= counted + usize::from(state.is_tool_leading())
             }
             Some(CountingFlaw::OneReplica) => count >= counted.min(1),
-            Some(CountingFlaw::IgnoresSentinels | CountingFlaw::TrustsOldConnection) | None => {
-                verdict == Verdict::Confirmed
-            }
+            Some(
+                CountingFlaw::IgnoresSentinels
+                | CountingFlaw::TrustsOldConnection
+                | CountingFlaw::IgnoresDepartures,
+            )
+            | None => verdict == Verdict::Confirmed,
         };
         if is_confirmed {
             state.confirmed = state.offset;
@@ -392,6 +416,7 @@ impl CountingState {
 
     fn change(&mut self, index: usize, link: ModelLink) {
         self.followers[index].link = link;
+        self.departures += u8::from(link == ModelLink::Gone);
         self.changes += 1;
     }
 
@@ -425,6 +450,9 @@ impl CountingState {
             let is_level = follower.link == ModelLink::Up && follower.offset == self.offset;
             if is_level && follower.standing == Standing::Unseen {
                 follower.standing = Standing::Protected;
+            }
+            if follower.standing == Standing::Returned && follower.offset == self.offset {
+                follower.standing = Standing::CutOff;
             }
         }
     }

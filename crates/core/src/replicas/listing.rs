@@ -4,7 +4,7 @@ use std::{cmp::Reverse, time::Duration};
 
 use crate::info;
 
-/// The section `replication` of a reply to `INFO`.
+/// What a reply to `INFO` shows of replication.
 #[derive(Clone, Debug, Default)]
 pub struct Listing<'a> {
     pub(super) role: Role,
@@ -13,6 +13,8 @@ pub struct Listing<'a> {
     /// Those who are online and have acknowledged something, with the furthest ahead first. That
     /// leaves out a replica that still loads its first copy.
     pub(super) followers: Vec<Follower<'a>>,
+    /// How often a follower has left this server; `None` unless the reply has the section `stats`.
+    pub(super) departures: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -57,7 +59,7 @@ impl<'a> Listing<'a> {
             followers.push(Follower { rank, ..follower });
         }
         let offset = info::number(reply, "master_repl_offset").unwrap_or(0);
-        Self { role, offset, followers }
+        Self { role, offset, followers, departures: departures(reply) }
     }
 
     pub(super) fn replicas(&self) -> impl Iterator<Item = &Follower<'a>> + Clone {
@@ -73,6 +75,14 @@ impl<'a> Listing<'a> {
         let level = self.followers.partition_point(|follower| follower.has_reached(last.offset));
         self.followers.get(..level).unwrap_or_default()
     }
+}
+
+/// The server counts each follower that connects as a sync, so those that it no longer has are gone.
+fn departures(reply: &str) -> Option<u64> {
+    let full = info::number(reply, "sync_full")?;
+    let partial = info::number(reply, "sync_partial_ok")?;
+    let connected = info::number(reply, "connected_slaves")?;
+    Some(full.saturating_add(partial).saturating_sub(connected))
 }
 
 impl<'a> Follower<'a> {

@@ -36,6 +36,10 @@ pub struct Replicas {
     /// `None` until the server has shown its role, since a proxy may hang up on `INFO`.
     next_look: Option<Timestamp>,
     has_looked: bool,
+    /// Whether a replica was given up at a single address.
+    has_lost_replica: bool,
+    /// How often a follower had left the primary by the latest look that shows this.
+    departures: Option<u64>,
     /// Until when no replica is counted, because `WAIT` does not work.
     pause_ends: Timestamp,
     last_failure: Timestamp,
@@ -58,6 +62,13 @@ struct Counted {
 impl Counted {
     const fn new(name: Name) -> Self {
         Self { name, failing_since: None, unheard_since: None, is_absent: false }
+    }
+
+    /// Stands for a replica that has come and left between two looks. Nobody knows when it left, so
+    /// the next write does not wait for it, but only makes the client follow the address.
+    fn departed(now: Timestamp) -> Self {
+        let unheard_since = Some(now.before(PATIENCE));
+        Self { unheard_since, is_absent: true, ..Self::new(Name::default()) }
     }
 
     /// Whether it has failed for long enough to be given up. [`Wait`] describes `connected`.
@@ -152,6 +163,19 @@ impl Replicas {
         now < self.pause_ends
     }
 
+    /// Whether a replica was given up at a single address, and so may have become the primary.
+    #[must_use]
+    pub const fn has_lost_replica(&self) -> bool {
+        self.has_lost_replica
+    }
+
+    /// Whether a due look must have all sections of `INFO`. A replica that was given up may come
+    /// back and be promoted between two looks, and only the server's statistics show that.
+    #[must_use]
+    pub const fn watches_departures(&self) -> bool {
+        self.has_lost_replica && self.counted.is_empty()
+    }
+
     /// The number for the next `WAIT`.
     #[must_use]
     pub fn to_ask_for(&self) -> usize {
@@ -200,11 +224,21 @@ impl Replicas {
             self.counted.push(Counted::new(Name::default()));
         }
         for replica in &mut self.counted {
-            // After a gap, nothing shows that a replica has stayed away.
-            let since = replica.unheard_since.filter(|_| gap <= PATIENCE).unwrap_or(now);
-            replica.unheard_since = (!replica.name.is_heard_in(listing)).then_some(since);
+            if replica.name.is_heard_in(listing) {
+                replica.unheard_since = None;
+            } else if replica.unheard_since.is_none() || gap > PATIENCE {
+                // After a gap, nothing shows that a replica has stayed away.
+                replica.unheard_since = Some(now);
+            }
             replica.is_absent = replica.was_long_unheard(now)
                 && witness().blames_replicas(may_be_electing(listing));
+        }
+        if let Some(departures) = listing.departures
+            && let Some(earlier) = self.departures.replace(departures)
+            && departures > earlier
+            && self.watches_departures()
+        {
+            self.counted.push(Counted::departed(now));
         }
     }
 
@@ -308,6 +342,7 @@ impl Replicas {
         if !self.counted.iter().any(is_overdue) || !witness().blames_replicas(may_be_electing) {
             return None;
         }
+        self.has_lost_replica |= connected.is_some();
         let overdue = self.counted.extract_if(.., |it| is_overdue(it));
         let given_up: Vec<_> = overdue.map(|it| it.name).collect();
         let listed = given_up.iter().filter(|name| listing.replicas().any(|it| name.is(it)));
@@ -353,7 +388,7 @@ impl Name {
 impl fmt::Display for Name {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if *self == Self::default() {
-            return f.write_str("one that the sentinels seemed to be promoting");
+            return f.write_str("one that left unseen, perhaps to be promoted");
         }
         write!(f, "{}:{}", Shown::new(&self.ip), Shown::new(&self.port))
     }

@@ -43,6 +43,11 @@ impl Bench {
         match step {
             ["primary", offset, followers @ ..] => self.info = info("master", offset, followers),
             ["demoted"] => self.info = info("slave", "100", &["a:1=100/0"]),
+            ["syncs", count] => {
+                let connected = self.info.matches(":ip=").count();
+                let stats = format!("sync_full:1\r\nsync_partial_ok:{}\r\n", number(count) - 1);
+                write!(self.info, "connected_slaves:{connected}\r\n{stats}").unwrap();
+            }
             ["hidden"] => self.info.clear(),
             ["sentinels", heard, silence, flags @ ..] => {
                 self.witness = Witness::Sentinels {
@@ -103,6 +108,9 @@ impl Bench {
                 Verdict::InDoubt => "in-doubt".to_owned(),
             },
             "warnings" => list(mem::take(&mut self.warnings)),
+            "whole-info" => {
+                if self.replicas.watches_departures() { "yes" } else { "no" }.to_owned()
+            }
             "look" => if self.replicas.take_due_look(self.now) { "yes" } else { "no" }.to_owned(),
             _ => panic!("unknown question {question:?}"),
         }
@@ -131,5 +139,9 @@ fn list(words: impl IntoIterator<Item = String>) -> String {
 }
 
 fn span(ms: &str) -> Duration {
-    Duration::from_millis(ms.parse().unwrap())
+    Duration::from_millis(number(ms))
+}
+
+fn number(digits: &str) -> u64 {
+    digits.parse().unwrap()
 }

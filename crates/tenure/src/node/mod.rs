@@ -75,7 +75,7 @@ pub(crate) struct Owner {
     pub(crate) name: Arc<str>,
     /// Whether replicas must confirm its writes, or that is not known yet.
     pub(crate) has_replicas: bool,
-    /// Whether a replica was ever given up. It may have become the primary, while the user's own
+    /// Whether a replica was given up that may have become the primary, while the user's own
     /// connections still lead to the former one.
     pub(crate) has_lost_replica: bool,
 }

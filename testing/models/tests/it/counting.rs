@@ -102,6 +102,13 @@ fn a_waiter_confirms_nothing_at_a_primary_whose_address_has_moved() {
 }
 
 #[test]
+fn a_lost_replica_that_returns_and_is_promoted_between_two_looks_is_noticed() {
+    let moved = CountingConfig { partition: Some(Partition::AddressMoves), changes: 3, ..REAL };
+    assert_safe(moved);
+    assert_loses_a_write(CountingConfig { flaw: Some(CountingFlaw::IgnoresDepartures), ..moved });
+}
+
+#[test]
 fn a_silent_partition_loses_nothing_at_one_address() {
     assert_safe(CountingConfig { partition: Some(Partition::Silent), changes: 1, ..REAL });
 }

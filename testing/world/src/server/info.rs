@@ -50,6 +50,8 @@ impl Redis {
         }
         if wants("stats") {
             lines.push(format!("evicted_keys:{evicted_keys}"));
+            lines.push(format!("sync_full:{}", replication.syncs));
+            lines.push("sync_partial_ok:0".to_owned());
             lines.push(format!("total_net_repl_input_bytes:{}", replication.received));
         }
         if wants("replication") {

@@ -24,6 +24,8 @@ pub(crate) struct Replication {
     pub(super) offset: u64,
     /// How much it has received from primaries since it started.
     pub(super) received: u64,
+    /// How often a replica has connected.
+    pub(super) syncs: u64,
     /// Redis takes a new id when it creates its backlog, for its first replica.
     has_backlog: bool,
     pub(crate) replicas: BTreeMap<ServerId, Replica>,
@@ -126,6 +128,7 @@ impl Redis {
             address,
         };
         self.replication.replicas.insert(replica, state);
+        self.replication.syncs += 1;
         (self.replication.id.clone(), self.keyspace.snapshot())
     }
 

@@ -120,9 +120,16 @@ impl ReplicaSet {
         }
     }
 
-    /// Returns whether the next request must take a look along.
-    pub(super) fn take_due_look(&self, now: Timestamp) -> bool {
-        self.rule.borrow_mut().take_due_look(now)
+    /// Whether a replica was given up that may have become the primary.
+    pub(super) fn has_lost_replica(&self) -> bool {
+        self.rule.borrow().has_lost_replica()
+    }
+
+    /// Returns the look that the next request must take along, if one is due.
+    pub(super) fn take_due_look(&self, now: Timestamp) -> Option<Scope> {
+        let mut rule = self.rule.borrow_mut();
+        let scope = if rule.watches_departures() { Scope::All } else { Scope::Replication };
+        rule.take_due_look(now).then_some(scope)
     }
 
     /// Gives the rule the reply to a look that was sent at `sent`.

@@ -190,6 +190,36 @@ fn a_commit_over_the_users_connection_to_the_former_primary_is_not_confirmed() {
     assert!(error.to_string().contains("may have been applied"), "{error}");
 }
 
+/// As in a rolling upgrade: the replica restarts, and then takes over.
+#[test]
+fn a_client_that_has_missed_the_return_of_its_replica_follows_it_after_its_promotion() {
+    for is_waiting in [false, true] {
+        let world = World::new();
+        let pair = Pair::at_one_address(&world);
+        let alice = counting(&world, "alice", &pair.url);
+        let bob = counting(&world, "bob", &(pair.url.clone() + "?replicas=0"));
+        pair.replica.kill();
+        drop(world.finish(alice.lock("other").try_acquire()).unwrap());
+        let first = hold(&world, &bob.lock("k").ttl(LONG));
+        let waiter = is_waiting.then(|| acquiring(&alice, alice.lock("k")));
+        world.advance(secs(2));
+        pair.replica.start_empty();
+        pair.replica.replicate(&pair.primary);
+        world.advance(secs(20));
+        pair.replica.promote();
+        pair.replica.take_address_of(&pair.primary);
+        pair.replica.cmd(&["DEL", "k"]);
+
+        world.finish(first.release()).unwrap();
+        let waiter = waiter.unwrap_or_else(|| acquiring(&alice, alice.lock("k")));
+        world.within(secs(1), "alice has the lock", || waiter.is_finished());
+
+        let guard = world.finish(waiter).unwrap();
+        append(&world, &guard, "a").unwrap();
+        assert_eq!(pair.replica.get(LOG).as_deref(), Some("a"), "waiting: {is_waiting}");
+    }
+}
+
 #[test]
 fn a_client_waits_through_the_detection_of_a_partition() {
     let world = World::new();

@@ -98,7 +98,8 @@ impl SilenceWatch {
                     let limit = (3 * round_trip(link)).max(MIN_SILENCE);
                     WatchState::Waiting(timers.time_limit(clock::now() + limit))
                 }
-                WatchState::Idle => match heartbeat().filter(|_| needs_heartbeat) {
+                WatchState::Idle if !needs_heartbeat => return Poll::Pending,
+                WatchState::Idle => match heartbeat() {
                     Some(interval) => {
                         WatchState::Listening(timers.sleep_until(clock::now() + interval))
                     }

@@ -67,8 +67,8 @@ impl OpenLink<'_> {
         let scope = if self.link.heeded_eviction().is_some_and(is_due) {
             self.session.is_looking = true;
             Scope::All
-        } else if self.link.replicas.take_due_look(self.now) {
-            Scope::Replication
+        } else if let Some(scope) = self.link.replicas.take_due_look(self.now) {
+            scope
         } else {
             return;
         };

@@ -375,7 +375,7 @@ impl Node for RedisNode {
     fn owner_of(&self, key: &LockKey) -> Option<Owner> {
         let link = self.link_for(Some(key))?;
         let has_replicas = link.replicas.may_have_to_confirm();
-        let has_lost_replica = link.replicas.times_given_up() > 0;
+        let has_lost_replica = link.replicas.has_lost_replica();
         Some(Owner { name: Arc::clone(&link.server.name), has_replicas, has_lost_replica })
     }
 
