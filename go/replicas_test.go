@@ -466,7 +466,7 @@ func TestAClientReconnectsIfALostReplicaHasComeAndLeftUnseen(t *testing.T) {
 		w.pretend(func(address string, c command) any {
 			reply := replica.answer(address, c)
 			if len(c) == 1 && c[0] == "info" {
-				return fmt.Sprintf("%sconnected_slaves:0\r\nsync_full:%d\r\n", reply, syncs.Load())
+				return fmt.Sprintf("%sconnected_slaves:0\r\nsync_full:%d\r\nsync_partial_ok:0\r\n", reply, syncs.Load())
 			}
 			return reply
 		})

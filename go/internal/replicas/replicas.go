@@ -33,11 +33,14 @@ type State struct {
 	offset   int64
 	// nextLook is zero until the server has shown its role, since a proxy may hang up on INFO.
 	nextLook clock.Instant
-	// hasLostReplica says that a replica was given up at a single address.
+	// hasLostReplica says that a replica was given up at a single address while it was gone or silent.
 	hasLostReplica bool
 	// departures is how often a follower had left the primary by the latest look that shows this, if hasDepartures.
 	departures    int64
 	hasDepartures bool
+	// doubtedAt is when a look showed that a replica has come and left unseen, and zero once the client has followed the
+	// address. No write waits for that replica, since each client in a queue would do so in turn.
+	doubtedAt clock.Instant
 	// pauseEnds is until when no replica is counted, because WAIT does not work.
 	pauseEnds                         clock.Instant
 	lastFailure                       clock.Instant
@@ -124,8 +127,8 @@ type Warning struct {
 	IsSlow bool
 }
 
-// Count returns how many replicas must confirm each write. Without any, no WAIT is sent.
-func (s *State) Count() int { return len(s.counted) }
+// MustConfirm reports whether each write needs a WAIT, and a verdict.
+func (s *State) MustConfirm() bool { return len(s.counted) > 0 || s.doubtedAt != 0 }
 
 // ToAskFor returns the number for the next WAIT.
 func (s *State) ToAskFor() int {
@@ -196,11 +199,10 @@ func (s *State) RecordLook(now, sent clock.Instant, listing wire.Listing, witnes
 	}
 }
 
-// recordDepartures counts a replica that has come and left between two looks. Nobody knows when it left, so the next
-// write does not wait for it, but only makes the client follow the address.
+// recordDepartures notes whether a replica has come and left between two looks.
 func (s *State) recordDepartures(now clock.Instant, departures int64) {
 	if s.hasDepartures && departures > s.departures && s.WatchesDepartures() {
-		s.counted = append(s.counted, counted{unheardSince: now.Add(-patience), isAbsent: true})
+		s.doubtedAt = now
 	}
 	s.departures = departures
 	s.hasDepartures = true
@@ -225,6 +227,17 @@ func (s *State) Judge(now clock.Instant, wait Wait, listing wire.Listing, witnes
 	s.RecordLook(now, wait.Sent, listing, witness)
 	if listing.IsShown && !listing.IsPrimary {
 		return InDoubt, Warning{}
+	}
+	if s.doubtedAt != 0 {
+		if wait.Connected < s.doubtedAt {
+			return InDoubt, Warning{}
+		}
+		s.doubtedAt = 0
+		warning := Warning{GaveUp: []Name{{}}}
+		if s.MustConfirm() {
+			return Lagging, warning
+		}
+		return Confirmed, warning
 	}
 	if len(s.counted) == 0 {
 		return Confirmed, Warning{}
@@ -295,7 +308,6 @@ func (s *State) giveUpOverdue(
 	if !slices.ContainsFunc(s.counted, isOverdue) || !witness().blamesReplicas(!hasAnyConfirmed && mayBeElecting(listing)) {
 		return Warning{}
 	}
-	s.hasLostReplica = s.hasLostReplica || wait.IsAtSingleAddress
 	if s.heldOff == nil {
 		s.heldOff = map[Name]clock.Instant{}
 	}
@@ -305,6 +317,9 @@ func (s *State) giveUpOverdue(
 			continue
 		}
 		warning.GaveUp = append(warning.GaveUp, replica.name)
+		if wait.IsAtSingleAddress && replica.unheardSince != 0 {
+			s.hasLostReplica = true
+		}
 		if _, isListed := find(listing.Followers, replica.name); isListed {
 			s.heldOff[replica.name] = now.Add(pause)
 		}

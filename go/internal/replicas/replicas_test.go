@@ -137,6 +137,8 @@ func (b *bench) answer(question string) string {
 		warnings := b.warnings
 		b.warnings = nil
 		return cmp.Or(strings.Join(warnings, ","), "none")
+	case "wait":
+		return map[bool]string{true: "yes", false: "no"}[b.state.MustConfirm()]
 	case "whole-info":
 		return map[bool]string{true: "yes", false: "no"}[b.state.WatchesDepartures()]
 	case "look":

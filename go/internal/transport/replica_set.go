@@ -24,7 +24,7 @@ import (
 
 // replicaSet is what a client has learnt about the replicas of one primary.
 type replicaSet struct {
-	// hasAny says that a replica is counted, and spares each request the mutex.
+	// hasAny says that writes need a WAIT, and spares each request the mutex.
 	hasAny atomic.Bool
 	// isFailing says that the latest WAIT has confirmed nothing.
 	isFailing atomic.Bool
@@ -78,7 +78,7 @@ func (n *node) countReplicas(sent clock.Instant, look *redis.Cmd) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.rule.RecordLook(clock.Now(), sent, listing, n.witness)
-	s.hasAny.Store(s.rule.Count() > 0)
+	s.hasAny.Store(s.rule.MustConfirm())
 }
 
 // hasFailedForNow reports whether a look has met a transient error, which says nothing about the server.
@@ -168,7 +168,7 @@ func (c *connection) applyRule(w openWait) replicas.Verdict {
 	if w.IsAtSingleAddress && slices.ContainsFunc(warning.GaveUp, isUnheard) {
 		n.leaveFormerPrimary()
 	}
-	s.hasAny.Store(s.rule.Count() > 0)
+	s.hasAny.Store(s.rule.MustConfirm())
 	if warning.GaveUp != nil || warning.HasNoWait || warning.IsSlow {
 		// Log from a new goroutine, since a log handler may block.
 		n.transport.tasks.Start(func() { n.warnOfReplicas(warning) })

@@ -15,7 +15,8 @@ type Listing struct {
 	// Followers are online and have acknowledged something, which leaves out a replica that still loads its first
 	// copy. The one that is furthest ahead comes first.
 	Followers []Follower
-	// Departures is how often a follower has left this server. It is known only with HasStatistics.
+	// Departures is how often a follower has left this server. It is known only with HasStatistics, which says that
+	// the reply has all three of its terms.
 	Departures    int64
 	HasStatistics bool
 }
@@ -42,6 +43,7 @@ func (n FollowerName) IsTool() bool { return n.Port == "0" }
 // ReadListing reads a reply to INFO, which is nil if the server has refused that.
 func ReadListing(reply any) Listing {
 	var listing Listing
+	statistics := 0
 	text, _ := reply.(string)
 	for line := range strings.Lines(text) {
 		switch name, value, _ := strings.Cut(strings.TrimSpace(line), ":"); {
@@ -53,15 +55,17 @@ func ReadListing(reply any) Listing {
 		// The server counts each follower that connects as a sync, so those that it no longer has are gone.
 		case name == "sync_full" || name == "sync_partial_ok":
 			listing.Departures += parseNumber(value)
-			listing.HasStatistics = true
+			statistics++
 		case name == "connected_slaves":
 			listing.Departures -= parseNumber(value)
+			statistics++
 		case strings.HasPrefix(name, "slave"):
 			if follower, isOnline := readFollower(value); isOnline && follower.Offset > 0 {
 				listing.Followers = append(listing.Followers, follower)
 			}
 		}
 	}
+	listing.HasStatistics = statistics == 3
 	slices.SortStableFunc(listing.Followers, func(a, b Follower) int { return cmp.Compare(b.Offset, a.Offset) })
 	for i := range listing.Followers {
 		follower := &listing.Followers[i]

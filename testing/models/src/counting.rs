@@ -388,10 +388,10 @@ impl CountingModel {
 impl CountingState {
     fn write(&mut self) {
         self.offset += 1;
-        if self.rule.counted().len() == 0 {
-            self.confirmed = self.offset;
-        } else {
+        if self.rule.must_confirm() {
             self.writer = Writer::Waiting { asked: self.rule.to_ask_for(), sent: self.now };
+        } else {
+            self.confirmed = self.offset;
         }
     }
 

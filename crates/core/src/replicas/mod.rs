@@ -36,10 +36,13 @@ pub struct Replicas {
     /// `None` until the server has shown its role, since a proxy may hang up on `INFO`.
     next_look: Option<Timestamp>,
     has_looked: bool,
-    /// Whether a replica was given up at a single address.
+    /// Whether a replica was given up at a single address while it was gone or silent.
     has_lost_replica: bool,
     /// How often a follower had left the primary by the latest look that shows this.
     departures: Option<u64>,
+    /// When a look showed that a replica has come and left unseen, until the client has followed the
+    /// address. No write waits for that replica, since each client in a queue would do so in turn.
+    doubted_at: Option<Timestamp>,
     /// Until when no replica is counted, because `WAIT` does not work.
     pause_ends: Timestamp,
     last_failure: Timestamp,
@@ -62,13 +65,6 @@ struct Counted {
 impl Counted {
     const fn new(name: Name) -> Self {
         Self { name, failing_since: None, unheard_since: None, is_absent: false }
-    }
-
-    /// Stands for a replica that has come and left between two looks. Nobody knows when it left, so
-    /// the next write does not wait for it, but only makes the client follow the address.
-    fn departed(now: Timestamp) -> Self {
-        let unheard_since = Some(now.before(PATIENCE));
-        Self { unheard_since, is_absent: true, ..Self::new(Name::default()) }
     }
 
     /// Whether it has failed for long enough to be given up. [`Wait`] describes `connected`.
@@ -146,7 +142,13 @@ impl Replicas {
     /// until a replica is given up, so the restart of one fails no call.
     pub const REPEAT_FOR: Duration = Duration::from_secs(5);
 
-    /// The replicas that must confirm each write. Without any, no `WAIT` is sent.
+    /// Whether each write needs a `WAIT`, and a verdict.
+    #[must_use]
+    pub const fn must_confirm(&self) -> bool {
+        !self.counted.is_empty() || self.doubted_at.is_some()
+    }
+
+    /// The replicas that must confirm each write.
     pub fn counted(&self) -> impl ExactSizeIterator<Item = &Name> {
         self.counted.iter().map(|replica| &replica.name)
     }
@@ -238,7 +240,7 @@ impl Replicas {
             && departures > earlier
             && self.watches_departures()
         {
-            self.counted.push(Counted::departed(now));
+            self.doubted_at = Some(now);
         }
     }
 
@@ -267,6 +269,14 @@ impl Replicas {
         self.record_look(now, wait.sent, listing, &witness);
         if listing.role == Role::Replica {
             return (Verdict::InDoubt, None);
+        }
+        if let Some(doubted_at) = self.doubted_at {
+            if wait.connected.is_some_and(|connected| connected < doubted_at) {
+                return (Verdict::InDoubt, None);
+            }
+            self.doubted_at = None;
+            let verdict = if self.must_confirm() { Verdict::Lagging } else { Verdict::Confirmed };
+            return (verdict, Some(Warning::GaveUp(vec![Name::default()])));
         }
         if self.counted.is_empty() {
             return (Verdict::Confirmed, None);
@@ -342,7 +352,8 @@ impl Replicas {
         if !self.counted.iter().any(is_overdue) || !witness().blames_replicas(may_be_electing) {
             return None;
         }
-        self.has_lost_replica |= connected.is_some();
+        let is_lost = |it: &Counted| is_overdue(it) && it.unheard_since.is_some();
+        self.has_lost_replica |= connected.is_some() && self.counted.iter().any(is_lost);
         let overdue = self.counted.extract_if(.., |it| is_overdue(it));
         let given_up: Vec<_> = overdue.map(|it| it.name).collect();
         let listed = given_up.iter().filter(|name| listing.replicas().any(|it| name.is(it)));

@@ -108,6 +108,7 @@ impl Bench {
                 Verdict::InDoubt => "in-doubt".to_owned(),
             },
             "warnings" => list(mem::take(&mut self.warnings)),
+            "wait" => if self.replicas.must_confirm() { "yes" } else { "no" }.to_owned(),
             "whole-info" => {
                 if self.replicas.watches_departures() { "yes" } else { "no" }.to_owned()
             }

@@ -91,7 +91,7 @@ impl ReplicaSet {
 
     /// Whether any replica must confirm a write now.
     pub(super) fn must_confirm(&self) -> bool {
-        self.fixed.map_or_else(|| self.rule.borrow().counted().len() > 0, |count| count > 0)
+        self.fixed.map_or_else(|| self.rule.borrow().must_confirm(), |count| count > 0)
     }
 
     /// Whether the client has seen replicas that it waits for. Its heartbeats then take looks along.
