@@ -92,7 +92,9 @@ impl<'a> Follower<'a> {
         let field =
             |name| fields.split(',').find_map(|it| it.strip_prefix(name)?.strip_prefix('='));
         let offset = field("offset")?.parse().ok()?;
-        let silence = Duration::from_secs(field("lag")?.parse().ok()?);
+        // The server takes the two times from different clocks, so the lag can be -1.
+        let lag: i64 = field("lag")?.parse().ok()?;
+        let silence = Duration::from_secs(u64::try_from(lag).unwrap_or(0));
         let follower = Self { ip: field("ip")?, port: field("port")?, rank: 0, offset, silence };
         (field("state")? == "online" && offset > 0).then_some(follower)
     }

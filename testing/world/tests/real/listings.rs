@@ -13,10 +13,10 @@ use crate::{LIMIT, frame::Frame};
 
 /// Each follower in a reply to `INFO`, with what a client concludes in place of its numbers.
 fn followers(reply: &str) -> Vec<String> {
-    let offset: u64 = info::field(reply, "master_repl_offset").unwrap().parse().unwrap();
+    let offset: i64 = info::field(reply, "master_repl_offset").unwrap().parse().unwrap();
     let describe = |field: &str| {
         let (name, value) = field.split_once('=').unwrap();
-        let number = || value.parse::<u64>().unwrap();
+        let number = || value.parse::<i64>().expect(field);
         match name {
             "ip" => name.to_owned(),
             "port" => if number() == 0 { "no port" } else { "port" }.to_owned(),
