@@ -466,6 +466,12 @@ fn the_loops_of_a_job_break_no_rule() {
     }
 }
 
+/// The server freezes 3 ms after the end of a period in which a stranger had the lock.
+#[test]
+fn an_outage_just_after_a_period_explains_its_missed_time() {
+    LoopPlan::check([191_037_759]);
+}
+
 #[test]
 fn a_lock_keeps_changing_hands_under_a_crowd() {
     none_breaks_a_rule(12, crowds::crowd);

@@ -249,7 +249,8 @@ impl Judge<'_> {
         let in_time =
             period.start.min(period.end.saturating_sub(ERROR_INTERVAL))..period.end + LOG_LIMIT;
         let mut errors = self.history.errors.iter().filter(|it| it.process == process);
-        outages.iter().any(|it| overlap(it, period)) && errors.any(|it| in_time.contains(&it.at))
+        let call = period.start..period.end + LAST_REQUESTS;
+        outages.iter().any(|it| overlap(it, &call)) && errors.any(|it| in_time.contains(&it.at))
     }
 
     /// When a loop has first waited for [`LOG_LIMIT`] on end after a period, if it ever has. A loop
@@ -276,6 +277,10 @@ impl Judge<'_> {
         self.note(Situation::MissedInRefusal, refuses);
     }
 }
+
+/// How long the call for a scheduled time can outlast its period. It reads the record once more after
+/// its wait, so an outage that begins then makes it return an error.
+const LAST_REQUESTS: Duration = Duration::from_millis(100);
 
 /// The least time between two errors of a loop.
 const ERROR_INTERVAL: Duration = Duration::from_secs(10);
