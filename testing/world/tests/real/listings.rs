@@ -16,7 +16,7 @@ fn followers(reply: &str) -> Vec<String> {
     let offset: i64 = info::field(reply, "master_repl_offset").unwrap().parse().unwrap();
     let describe = |field: &str| {
         let (name, value) = field.split_once('=').unwrap();
-        let number = || value.parse::<i64>().expect(field);
+        let number = || value.parse::<i64>().unwrap();
         match name {
             "ip" => name.to_owned(),
             "port" => if number() == 0 { "no port" } else { "port" }.to_owned(),
