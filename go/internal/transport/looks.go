@@ -65,7 +65,7 @@ func (c *connection) greet(ctx context.Context) (*redis.Cmd, error) {
 // dueLook returns the look that must precede these calls, or nil. Releases get none, since no reply would change them.
 func (p pipeline) dueLook(ctx context.Context, now clock.Instant, calls []*call) *redis.Cmd {
 	switch {
-	case p.isCheck && p.lane == renewals && p.node.replicas.hasAny.Load():
+	case p.isCheck && p.lane == renewals && p.node.replicas.needsWait.Load():
 		// The check of the waiters' subscription takes one, so that all clients in a queue miss a dead replica together.
 		return newLookAtReplicas(ctx)
 	case p.lane == releases || p.isCheck:

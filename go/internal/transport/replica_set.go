@@ -24,8 +24,8 @@ import (
 
 // replicaSet is what a client has learnt about the replicas of one primary.
 type replicaSet struct {
-	// hasAny says that writes need a WAIT, and spares each request the mutex.
-	hasAny atomic.Bool
+	// needsWait says that writes need a WAIT, and spares each request the mutex.
+	needsWait atomic.Bool
 	// isFailing says that the latest WAIT has confirmed nothing.
 	isFailing atomic.Bool
 	// firstTrusted is the number of the first generation since a replica was given up that may have been promoted.
@@ -37,7 +37,7 @@ type replicaSet struct {
 }
 
 // mustConfirm reports whether any replica must confirm a write at this primary now.
-func (n *node) mustConfirm() bool { return n.transport.Replicas > 0 || n.replicas.hasAny.Load() }
+func (n *node) mustConfirm() bool { return n.transport.Replicas > 0 || n.replicas.needsWait.Load() }
 
 // predatesGivingUp reports whether the connection is from before a replica was given up. It may then lead to a former
 // primary, at which that replica's confirmation is still needed.
@@ -78,7 +78,7 @@ func (n *node) countReplicas(sent clock.Instant, look *redis.Cmd) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.rule.RecordLook(clock.Now(), sent, listing, n.witness)
-	s.hasAny.Store(s.rule.MustConfirm())
+	s.needsWait.Store(s.rule.MustConfirm())
 }
 
 // hasFailedForNow reports whether a look has met a transient error, which says nothing about the server.
@@ -168,7 +168,7 @@ func (c *connection) applyRule(w openWait) replicas.Verdict {
 	if w.IsAtSingleAddress && slices.ContainsFunc(warning.GaveUp, isUnheard) {
 		n.leaveFormerPrimary()
 	}
-	s.hasAny.Store(s.rule.MustConfirm())
+	s.needsWait.Store(s.rule.MustConfirm())
 	if warning.GaveUp != nil || warning.HasNoWait || warning.IsSlow {
 		// Log from a new goroutine, since a log handler may block.
 		n.transport.tasks.Start(func() { n.warnOfReplicas(warning) })
