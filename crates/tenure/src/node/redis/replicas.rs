@@ -95,7 +95,7 @@ impl ReplicaSet {
     }
 
     /// Whether the client has seen replicas that it waits for. Its heartbeats then take looks along.
-    pub(super) fn counts_any(&self) -> bool {
+    pub(super) fn is_watched(&self) -> bool {
         self.is_counted() && self.must_confirm()
     }
 

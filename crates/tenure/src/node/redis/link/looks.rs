@@ -78,7 +78,7 @@ impl OpenLink<'_> {
     /// Writes a look with a heartbeat, if replicas are counted. So the clients that wait for a lock
     /// all miss a dead replica at the same time.
     pub(super) fn look_with_heartbeat(&mut self) {
-        if self.link.replicas.counts_any() && !self.awaits_look() {
+        if self.link.replicas.is_watched() && !self.awaits_look() {
             self.write_look(Scope::Replication);
         }
     }
