@@ -321,7 +321,7 @@ func (l leases) explainMissingGrant(ctx context.Context, operation string, route
 	case err != nil:
 		return l.failure(operation, ErrUnavailable, fmt.Errorf(
 			"the data's server does not have the grant, and the lock's server has not answered: %v", err))
-	case missing.KnowsLock:
+	case missing.KnowsLock || l.mayHaveFormerPrimary():
 		return l.failure(operation, errNoAnswer, fmt.Errorf(
 			"the lock is held, but %v reaches a server without this grant, such as a replica "+
 				"or a former primary; retry when it reaches the primary", route))
@@ -330,6 +330,12 @@ func (l leases) explainMissingGrant(ctx context.Context, operation string, route
 			"the lock is held, but %v reaches another database or server; keep the data in "+
 				"the lock's database", route))
 	}
+}
+
+// mayHaveFormerPrimary reports whether connections to the lock's address may lead to two primaries.
+func (l leases) mayHaveFormerPrimary() bool {
+	lock := l[0].lock
+	return lock.client.primary != nil && lock.client.primary.MayHaveFormerPrimary(lock.key)
 }
 
 // collectCommands returns the name and the arguments of each command that queue adds.

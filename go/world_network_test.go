@@ -104,10 +104,15 @@ func (n *network) muteSubscriptions() { n.isMuted.Store(true) }
 
 // setDown cuts all connections, and refuses new ones while the network is down.
 func (n *network) setDown(isDown bool) {
-	n.mu.Lock()
-	n.isDown = isDown
-	n.mu.Unlock()
+	n.setRefusing(isDown)
 	n.cut()
+}
+
+// setRefusing is like setDown, but keeps the open connections.
+func (n *network) setRefusing(isDown bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.isDown = isDown
 }
 
 // setDead cuts the connections to one server, and refuses new ones until it is called again, as with "".

@@ -44,15 +44,16 @@ func TestTheCasesThatRustRunsToo(t *testing.T) {
 
 type bench struct {
 	*testing.T
-	state     State
-	now       clock.Instant
-	info      string
-	listing   wire.Listing
-	witness   Witness
-	roundTrip time.Duration
-	connected clock.Instant
-	verdict   Verdict
-	warnings  []string
+	state         State
+	now           clock.Instant
+	info          string
+	listing       wire.Listing
+	witness       Witness
+	roundTrip     time.Duration
+	connected     clock.Instant
+	addressChecks AddressChecks
+	verdict       Verdict
+	warnings      []string
 }
 
 func (b *bench) take(words []string) {
@@ -111,6 +112,7 @@ func (b *bench) wait(answer string, took time.Duration) {
 	var warning Warning
 	b.verdict, warning = b.state.Judge(b.now, wait, b.listing, func() Witness { return b.witness })
 	if warning.GaveUp != nil {
+		b.addressChecks.Restart(b.now)
 		b.warnings = append(b.warnings, "gave-up-"+list(warning.GaveUp))
 	}
 	if warning.HasNoWait {
@@ -143,6 +145,8 @@ func (b *bench) answer(question string) string {
 		return map[bool]string{true: "yes", false: "no"}[b.state.WatchesDepartures()]
 	case "look":
 		return map[bool]string{true: "yes", false: "no"}[b.state.TakeDueLook(b.now)]
+	case "check":
+		return map[bool]string{true: "yes", false: "no"}[b.addressChecks.TakeDue(b.now)]
 	default:
 		return "an unknown question"
 	}

@@ -57,7 +57,9 @@ func (c *connection) greet(ctx context.Context) (*redis.Cmd, error) {
 	hello, err := c.server.Hello(ctx, look)
 	if err == nil && !wire.ReadGreeting(hello.Val()).IsReplica {
 		c.node.recordLook(sent, look)
-		c.node.recordInstance(look.Val())
+		if c.recordInstance(look.Val()) {
+			c.node.followMovedAddress()
+		}
 	}
 	return hello, err
 }

@@ -32,8 +32,9 @@ type replicaSet struct {
 	firstTrusted atomic.Int64
 
 	// The node's and the directory's mutexes may be locked under mu.
-	mu   sync.Mutex
-	rule replicas.State
+	mu            sync.Mutex
+	rule          replicas.State
+	addressChecks replicas.AddressChecks
 }
 
 // mustConfirm reports whether any replica must confirm a write at this primary now.
@@ -79,6 +80,10 @@ func (n *node) countReplicas(sent clock.Instant, look *redis.Cmd) {
 	defer s.mu.Unlock()
 	s.rule.RecordLook(clock.Now(), sent, listing, n.witness)
 	s.needsWait.Store(s.rule.MustConfirm())
+	// While a replica must confirm, its WAIT reveals a former primary instead.
+	if !s.rule.MustConfirm() && s.addressChecks.TakeDue(clock.Now()) {
+		n.transport.tasks.Start(n.checkAddress)
+	}
 }
 
 // hasFailedForNow reports whether a look has met a transient error, which says nothing about the server.
@@ -164,6 +169,9 @@ func (c *connection) applyRule(w openWait) replicas.Verdict {
 		return replicas.InDoubt
 	}
 	verdict, warning := s.rule.Judge(clock.Now(), w.Wait, listing, n.witness)
+	if w.IsAtSingleAddress && warning.GaveUp != nil {
+		s.addressChecks.Restart(clock.Now())
+	}
 	isUnheard := func(name replicas.Name) bool { return !replicas.IsHeardIn(listing, name) }
 	if w.IsAtSingleAddress && slices.ContainsFunc(warning.GaveUp, isUnheard) {
 		n.leaveFormerPrimary()
@@ -174,16 +182,6 @@ func (c *connection) applyRule(w openWait) replicas.Verdict {
 		n.transport.tasks.Start(func() { n.warnOfReplicas(warning) })
 	}
 	return verdict
-}
-
-// leaveFormerPrimary retires all connections, after a replica was given up that may have been promoted. Some of them may
-// lead to that replica, and others of the same generation to the former primary.
-func (n *node) leaveFormerPrimary() {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.endGeneration(n.generation)
-	n.replicas.firstTrusted.Store(n.generation.number)
-	n.subscription.isInDoubt.Store(true)
 }
 
 func (n *node) warnOfReplicas(warning replicas.Warning) {
@@ -256,8 +254,16 @@ func (r *Repeats) Pause(ctx context.Context, t *Transport, key string, sent cloc
 	if r.end == 0 {
 		r.end = sent.Add(replicas.RepeatFor)
 	}
-	return clock.Until(r.end) > repeatPause && t.pause(ctx, repeatPause)
+	pause := repeatPause
+	if !IsUnconfirmed(err) {
+		pause = reconnectPause
+	}
+	return clock.Until(r.end) > pause && t.pause(ctx, pause)
 }
 
-// repeatPause is short, since WAIT itself has usually waited.
-const repeatPause = 5 * time.Millisecond
+const (
+	// repeatPause is short, since WAIT itself has usually waited.
+	repeatPause = 5 * time.Millisecond
+	// reconnectPause spares an address that closes each new connection at once.
+	reconnectPause = 50 * time.Millisecond
+)

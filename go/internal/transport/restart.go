@@ -21,25 +21,32 @@ type instance struct {
 
 	mu    sync.Mutex
 	runID string
+	// generation is that of the connection which has shown runID.
+	generation generation
 }
 
-// recordInstance reads the reply to a new connection's INFO. A server that hides its run ID shows no restart.
-func (n *node) recordInstance(info any) {
+// recordInstance reads the reply to a new connection's INFO. A server that hides its run ID shows no restart. It
+// reports whether an earlier connection, which may still be in use, has met another server.
+func (c *connection) recordInstance(info any) (hasMoved bool) {
+	n := c.node
 	runID := wire.ReadRunID(info)
 	// A quorum has markers, which keep a restarted server from voting.
 	if runID == "" || n.transport.IsVoter {
-		return
+		return false
 	}
 	i := &n.instance
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	isAnother := i.runID != "" && i.runID != runID
+	hasMoved = isAnother && i.generation == c.generation
 	i.runID = runID
+	i.generation = c.generation
 	// The uptime spares a client that has been idle, and one whose address now leads to a promoted replica.
 	if left := RestartGrace - wire.ReadLeastUptime(info); isAnother && left > 0 {
 		i.graceEnd.Store(int64(clock.Now().Add(left)))
 		n.checkAllLeases()
 	}
+	return hasMoved
 }
 
 // GraceLeft returns how much longer a new lock at this key must be kept from its caller, since the primary has just

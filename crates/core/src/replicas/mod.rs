@@ -12,6 +12,7 @@
 //! `testing/models/src/counting.rs` searches this code for lost writes. Go has the same rule, and
 //! both clients run the cases in `testing/replicas`.
 
+mod address_checks;
 mod listing;
 #[cfg(test)]
 mod tests;
@@ -20,7 +21,7 @@ mod witness;
 use std::{fmt, mem, time::Duration};
 
 use self::listing::{Follower, Role};
-pub use self::{listing::Listing, witness::Witness};
+pub use self::{address_checks::AddressChecks, listing::Listing, witness::Witness};
 use crate::{Shown, Timestamp};
 
 /// What a client has learned about the replicas of one primary.

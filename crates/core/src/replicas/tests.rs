@@ -2,7 +2,7 @@
 
 use std::{fmt::Write as _, fs, mem, path::Path, time::Duration};
 
-use super::{Listing, Name, Replicas, Verdict, Wait, Warning, Witness};
+use super::{AddressChecks, Listing, Name, Replicas, Verdict, Wait, Warning, Witness};
 use crate::Timestamp;
 
 #[test]
@@ -29,6 +29,7 @@ fn the_rule_for_replicas_passes_the_cases_that_both_clients_share() {
 #[derive(Default)]
 struct Bench {
     replicas: Replicas,
+    address_checks: AddressChecks,
     now: Timestamp,
     info: String,
     witness: Witness,
@@ -91,6 +92,9 @@ impl Bench {
         let listing = Listing::read(&self.info);
         let (verdict, warning) = self.replicas.judge(self.now, wait, &listing, || self.witness);
         self.verdict = Some(verdict);
+        if matches!(warning, Some(Warning::GaveUp(_))) {
+            self.address_checks.restart(self.now);
+        }
         self.warnings.extend(warning.map(|warning| match warning {
             Warning::GaveUp(names) => format!("gave-up-{}", list(names.iter().map(word))),
             Warning::NoWait => "no-wait".to_owned(),
@@ -113,6 +117,7 @@ impl Bench {
                 if self.replicas.watches_departures() { "yes" } else { "no" }.to_owned()
             }
             "look" => if self.replicas.take_due_look(self.now) { "yes" } else { "no" }.to_owned(),
+            "check" => if self.address_checks.take_due(self.now) { "yes" } else { "no" }.to_owned(),
             _ => panic!("unknown question {question:?}"),
         }
     }

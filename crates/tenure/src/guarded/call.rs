@@ -219,10 +219,22 @@ impl GuardedCall {
                           it; it may be a former primary or a replica, so retry after the failover";
             return unavailable(&self.lock, reason);
         }
+        if self.may_have_former_primary().await {
+            let reason = "the lock is held, but the data's server does not have the grant; a \
+                          replica may have become the primary, so retry after the failover";
+            return unavailable(&self.lock, reason);
+        }
         let reason = "the lock is held, but the call reaches another database or server; \
                       keep the data in the lock's database, on its primary, and let a proxy honour \
                       hash tags";
         invalid(&self.lock, reason)
+    }
+
+    /// Whether connections to the lock's address may lead to two primaries.
+    async fn may_have_former_primary(&self) -> bool {
+        let engine = self.leases.all().first().and_then(|lease| lease.engine().upgrade());
+        let Some(engine) = engine else { return false };
+        engine.owner_of(&self.lock).await.is_some_and(|owner| owner.has_lost_replica)
     }
 }
 

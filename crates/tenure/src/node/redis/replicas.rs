@@ -13,7 +13,7 @@ use std::{
 use bytes::BytesMut;
 use tenure_core::{
     Timestamp,
-    replicas::{Listing, Replicas, Verdict, Wait, Warning, Witness},
+    replicas::{AddressChecks, Listing, Replicas, Verdict, Wait, Warning, Witness},
     script::Answer,
 };
 
@@ -46,6 +46,7 @@ pub(super) struct ReplicaSet {
     /// The number in the address; `None` if the client counts the replicas itself.
     fixed: Option<u32>,
     rule: RefCell<Replicas>,
+    address_checks: RefCell<AddressChecks>,
     /// How long the replicas took to confirm the last write; `None` if they have not confirmed it.
     last_delay: Cell<Option<Duration>>,
     times_given_up: Cell<u64>,
@@ -78,6 +79,7 @@ impl ReplicaSet {
             server,
             fixed,
             rule: RefCell::default(),
+            address_checks: RefCell::default(),
             last_delay: Cell::default(),
             times_given_up: Cell::default(),
             surroundings: Box::new(surroundings),
@@ -130,6 +132,12 @@ impl ReplicaSet {
         let mut rule = self.rule.borrow_mut();
         let scope = if rule.watches_departures() { Scope::All } else { Scope::Replication };
         rule.take_due_look(now).then_some(scope)
+    }
+
+    /// Returns whether to check now where a single address leads. While a replica must confirm, its
+    /// `WAIT` reveals a former primary instead.
+    pub(super) fn take_due_address_check(&self, now: Timestamp) -> bool {
+        !self.must_confirm() && self.address_checks.borrow_mut().take_due(now)
     }
 
     /// Gives the rule the reply to a look that was sent at `sent`.
@@ -245,6 +253,7 @@ impl ReplicaSet {
             None => {}
             Some(Warning::GaveUp(names)) => {
                 self.times_given_up.update(|times| times + 1);
+                self.address_checks.borrow_mut().restart(now);
                 let names: Vec<_> = names.iter().map(ToString::to_string).collect();
                 warn(NodeWarning::ReplicaGivenUp, &format!("{}; {GAVE_UP}", names.join(", ")));
             }

@@ -2,7 +2,7 @@
 //! connections, and takes itself for a primary.
 
 use tenure::{RedisCall, data::cmd};
-use tenure_world::{Server, World};
+use tenure_world::{Client, Server, World};
 
 use super::{LOG, MOMENT, Pair, STALL, append, assert_no_grant_for, counting, timed};
 use crate::{
@@ -218,6 +218,86 @@ fn a_client_that_has_missed_the_return_of_its_replica_follows_it_after_its_promo
         append(&world, &guard, "a").unwrap();
         assert_eq!(pair.replica.get(LOG).as_deref(), Some("a"), "waiting: {is_waiting}");
     }
+}
+
+/// Returns a client that has given up the only replica.
+fn without_replica(world: &World, pair: &Pair) -> Client {
+    let alice = counting(world, "alice", &pair.url);
+    pair.replica.kill();
+    drop(world.finish(alice.lock("other").try_acquire()).unwrap());
+    alice
+}
+
+/// The pause lets the acquisition take a look along.
+fn sell_after_a_second(world: &World, client: &Client, item: &str) {
+    world.advance(secs(1));
+    let guard = hold(world, &client.lock("k"));
+    append(world, &guard, item).unwrap();
+    world.finish(guard.release()).unwrap();
+}
+
+/// The former primary shows no sign of this move.
+#[test]
+fn a_client_follows_an_address_that_moves_long_after_its_replica_was_given_up() {
+    for (seconds_before, seconds_to_follow) in [(1, 1), (30, 4), (300, 11)] {
+        let world = World::new();
+        let pair = Pair::at_one_address(&world);
+        let alice = without_replica(&world, &pair);
+        pair.replica.start_empty();
+        pair.replica.promote();
+        (0..seconds_before).for_each(|_| sell_after_a_second(&world, &alice, "a"));
+        pair.replica.take_address_of(&pair.primary);
+
+        for _ in 0..seconds_to_follow {
+            world.advance(secs(1));
+            drop(world.finish(alice.lock("other").try_acquire()).unwrap());
+        }
+
+        sell_after_a_second(&world, &alice, "b");
+        assert_eq!(pair.replica.get(LOG).as_deref(), Some("b"), "after {seconds_before} s");
+    }
+}
+
+#[test]
+fn the_checks_of_an_address_that_stays_are_few_and_disturb_nothing() {
+    let world = World::new();
+    let pair = Pair::at_one_address(&world);
+    let alice = without_replica(&world, &pair);
+    let route = alice.route_to(&pair.primary);
+    let connects_in_a_minute = || {
+        let before = route.connects();
+        (0..60).for_each(|_| sell_after_a_second(&world, &alice, "a"));
+        route.connects() - before
+    };
+    connects_in_a_minute();
+    connects_in_a_minute();
+    let connections = route.connections();
+
+    assert!((5..=6).contains(&connects_in_a_minute()));
+    route.refuse();
+    assert!(connects_in_a_minute() <= 6);
+    assert_eq!(route.connections(), connections);
+
+    route.heal();
+    pair.replica.start_empty();
+    pair.replica.replicate(&pair.primary);
+    connects_in_a_minute();
+    assert_eq!(connects_in_a_minute(), 0);
+}
+
+#[test]
+fn a_commit_that_reaches_the_new_primary_before_its_lock_is_no_bad_input() {
+    let world = World::new();
+    let pair = Pair::at_one_address(&world);
+    let alice = without_replica(&world, &pair);
+    pair.replica.start_empty();
+    pair.replica.promote();
+    let guard = hold(&world, &alice.lock("k"));
+    pair.replica.take_address_of(&pair.primary);
+
+    let error = append(&world, &guard, "a").unwrap_err();
+
+    assert!(error.to_string().contains("retry after the failover"), "{error}");
 }
 
 #[test]

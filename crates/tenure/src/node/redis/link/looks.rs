@@ -9,7 +9,7 @@ use tenure_core::{
     eviction::{Eviction, Pressure},
 };
 
-use super::{Expected, Link, LinkState, OpenLink};
+use super::{Expected, Link, LinkEvent, LinkState, OpenLink};
 use crate::{
     error::{NodeError, NodeErrorKind, Remedy},
     event::{self, NodeWarning},
@@ -97,6 +97,9 @@ impl OpenLink<'_> {
     pub(super) fn record_look(&mut self, scope: Scope, sent: Timestamp, look: Look) {
         if let Look::Seen(reply) = &look {
             self.link.replicas.record_look(self.now, sent, reply);
+        }
+        if self.is_at_single_address() && self.link.replicas.take_due_address_check(self.now) {
+            self.link.emit(LinkEvent::AddressCheckDue);
         }
         // Evictions are judged at the link that takes locks, so that each warning comes once.
         if scope == Scope::All && !self.link.purpose.is_acknowledged {

@@ -102,7 +102,7 @@ pub(super) enum LinkCommand {
     AvoidSha1(Timestamp, String),
     /// Fail the unsent requests, except those that the next connection can still serve.
     FailUnsent(NodeError),
-    /// The other link to this address has met the server instance with this id. Replace a
+    /// Another connection to this address has met the server instance with this id. Replace a
     /// connection that leads to another one.
     Follow(Arc<str>),
     /// Replace the connection, since it may lead to a former primary.
@@ -130,6 +130,8 @@ pub(super) enum LinkEvent {
     /// At a single address, a replica was given up at the server instance with this id, if that
     /// shows one.
     ReplicaGivenUp(Option<Arc<str>>),
+    /// The address may have moved to a replica that was given up.
+    AddressCheckDue,
     /// The server says that it is a node of a cluster.
     ClusterFound,
     /// The server refuses scripts with the keys of several locks.

@@ -163,7 +163,7 @@ impl OpenLink<'_> {
     }
 
     /// Whether only a new connection shows a failover. Sentinels and clusters announce theirs.
-    fn is_at_single_address(&self) -> bool {
+    pub(super) fn is_at_single_address(&self) -> bool {
         self.link.server.address.origin.is_none() && !self.is_cluster()
     }
 

@@ -72,6 +72,9 @@ impl RedisNode {
                     other.command(LinkCommand::Leave);
                 }
             }
+            LinkEvent::AddressCheckDue => {
+                task::spawn(Rc::clone(self).check_address(Rc::clone(link)));
+            }
             LinkEvent::ClusterFound => {
                 self.context.learn_cluster();
                 // Read the slot map now, so that the other nodes are known if this one fails.

@@ -19,6 +19,7 @@
 //! * A caller must wait in a cluster: the node subscribes to a channel in the lock's slot, and
 //!   repeats the attempt, this time joining the queue.
 
+mod address;
 mod data;
 mod events;
 mod held_back;
