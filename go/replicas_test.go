@@ -516,9 +516,7 @@ func TestAWriteOnAnOlderConnectionIsRepeatedAfterItsReplicaWasGivenUp(t *testing
 }
 
 func TestAWaiterLooksOnceASecondOnlyAtAPrimaryWithAReplica(t *testing.T) {
-	// A waiter behind the first polls about every 4 s, and a poll may take a look along.
-	const polls = 20
-	for hasReplica, most := range map[bool]int{false: polls, true: 60 + polls} {
+	for hasReplica, checks := range map[bool]int{false: 0, true: 60} {
 		onOneServer(t, func(w *world) {
 			u := w.user()
 			if hasReplica {
@@ -528,10 +526,14 @@ func TestAWaiterLooksOnceASecondOnlyAtAPrimaryWithAReplica(t *testing.T) {
 			w.wait(w.Context(), w.user().lock)
 			time.Sleep(time.Millisecond)
 			w.wait(w.Context(), u.lock)
-			before := u.countNamed("info")
+			looksBefore := u.countNamed("info")
+			pollsBefore := u.count(wire.AcquireScript)
 			time.Sleep(time.Minute)
-			looks := u.countNamed("info") - before
-			w.check(looks <= most, "there were %d looks", looks)
+			synctest.Wait()
+			looks := u.countNamed("info") - looksBefore
+			// A waiter behind the first polls at random intervals, and each poll may take a look along.
+			polls := u.count(wire.AcquireScript) - pollsBefore
+			w.check(looks >= checks-1 && looks <= checks+polls, "there were %d looks and %d polls", looks, polls)
 			w.check(!strings.Contains(w.logged(), "replica"), "it has logged %s", w.logged())
 		})
 	}
