@@ -3,8 +3,8 @@ package replicas
 // When a client at a single address checks where that address leads.
 //
 // A replica that was given up may be promoted, and the address may move to it at any later time. If the former primary
-// keeps running, only a new connection shows that. So the client opens one now and then. A move is likeliest soon after
-// the replica has failed, and a replica may also have been removed for good, so the checks become rarer.
+// keeps running, only a new connection shows that. So the client opens one now and then. The interval grows with time,
+// since a failover is likeliest soon after the replica has failed, and the replica may never return.
 
 import (
 	"time"
