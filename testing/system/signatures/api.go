@@ -74,6 +74,8 @@ func _(locker *tenurecron.Locker) {
 func _(client *tenure.Client, options tenure.Options) {
 	is[func(string, ...tenure.ClientOption) (*tenure.Client, error)](tenure.OpenURL)
 	is[func(func(*redis.Client)) tenure.ClientOption](tenure.WithHooks)
+	is[func() tenure.ClientOption](tenure.WithEvictionAccepted)
+	is[func(int) tenure.ClientOption](tenure.WithMaxGuardedCalls)
 	is[func(int) tenure.ClientOption](tenure.WithReplicas)
 	is[func() tenure.ClientOption](tenure.WithoutBatches)
 	is[func([]string, tenure.Options) *tenure.LockSet](client.LockAll)

@@ -93,6 +93,9 @@ const serverOptions: ServerOptions = {
   passwordFile: text,
   sentinelUsername: text,
   sentinelPassword: text,
+  replicas: some<number | undefined>(),
+  eviction: some<"accept" | undefined>(),
+  maxGuardedCalls: some<number | undefined>(),
   tls: { ca: pem, cert: pem, key: pem, servername: text, rejectUnauthorized: flag },
 };
 

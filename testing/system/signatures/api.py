@@ -492,11 +492,16 @@ def use_metrics(hook: tenure.MetricsHook | None) -> None:
 
 
 def use_scheduled_job(
-    lock: tenure.Lock, period: tenure.Period, work: Callable[[tenure.Run], None], catch_up: Seconds
+    lock: tenure.Lock,
+    period: tenure.Period,
+    work: Callable[[tenure.Run], None],
+    catch_up: Seconds,
+    wait: bool,
 ) -> None:
     with tenure.ScheduledJob(lock, period, work, catch_up=catch_up) as job:
         assert_type(job.start(), None)
         assert_type(job.stop(), None)
+        assert_type(job.stop(wait=wait), None)
 
 
 async def use_aio_scheduled_job(
@@ -557,6 +562,14 @@ def use_logins_and_default_waits(
         kind.from_redis(given, credentials=credentials, replace=replace, replicas=replicas)
     assert_type(tenure.Client.from_redis(given, wait=wait).ping(), list[tenure.Server])
     assert_type(aio.Client.from_redis(given, wait=wait), aio.Client)
+
+
+def use_settings_of_servers(
+    given: object, eviction: Literal["accept"] | None, calls: int | None
+) -> None:
+    for kind in (tenure.Client, aio.Client):
+        kind("a", eviction=eviction, max_guarded_calls=calls)
+        kind.from_redis(given, eviction=eviction, max_guarded_calls=calls)
 
 
 def use_guarded_calls(

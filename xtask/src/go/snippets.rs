@@ -88,9 +88,6 @@ import (
 	"gorm.io/gorm"
 )
 
-// The last release's snippets do not log.
-var _ = log.Print
-
 "#;
 
 #[cfg(test)]

@@ -109,10 +109,6 @@ pub(super) fn share_dependencies(workspace: &Path) -> Result<(), Trouble> {
     for line in tree.lines().collect::<BTreeSet<_>>() {
         // The lines of the workspace's own packages also have a path.
         let [name, version, features] = line.split(' ').collect::<Vec<_>>()[..] else { continue };
-        // These link a native library, so a workspace can have only the release's version of each.
-        if ["pyo3", "rusqlite"].contains(&name) {
-            continue;
-        }
         let version = version.trim_start_matches('v');
         let features: Vec<_> = features.split_terminator(',').collect();
         // A crate may be there in two versions.

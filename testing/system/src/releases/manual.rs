@@ -26,12 +26,6 @@ pub(super) fn programs(source: &Path) -> String {
 
 const CORE_AS_LIBRARY: &str = "use tenure_core as tenure;\n";
 
-/// Texts in the lines that rustdoc hides from readers, and their replacements.
-const UNSEEN: [(&str, &str); 2] = [
-    ("tenure::AcquireError", "tenure::error::AcquireError"),
-    ("tenure::LabelError", "tenure::error::LabelError"),
-];
-
 fn add(module: &mut String, origin: &Path, programs: Vec<String>) {
     for program in programs {
         let program = program.replace(CORE_AS_LIBRARY, "");
@@ -64,8 +58,8 @@ fn blocks<'a>(mut lines: impl Iterator<Item = &'a str>, is_rust: fn(&str) -> boo
 }
 
 fn code_of(line: &str) -> String {
-    let Some(hidden) = line.trim_start().strip_prefix("# ") else { return format!("{line}\n") };
-    UNSEEN.iter().fold(format!("{hidden}\n"), |code, (old, new)| code.replace(old, new))
+    let code = line.trim_start().strip_prefix("# ").unwrap_or(line);
+    format!("{code}\n")
 }
 
 /// The files with this extension in a directory and its subdirectories, sorted.

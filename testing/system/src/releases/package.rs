@@ -82,8 +82,8 @@ pub(crate) fn described(root: &Path, name: &str) -> Value {
 /// The features that users may name, with what each one enables.
 pub(crate) fn features(package: &Value) -> Vec<(&str, &[Value])> {
     let all = package["features"].as_object().into_iter().flatten();
-    // The release documents the first as deprecated, and the second as no part of the API.
-    let public = all.filter(|(name, _)| !["file", "simulation"].contains(&name.as_str()));
+    // The release documents this one as no part of the API.
+    let public = all.filter(|(name, _)| *name != "simulation");
     public.map(|(name, enables)| (name.as_str(), &**enables.as_array().expect("a list"))).collect()
 }
 
@@ -91,10 +91,6 @@ fn manifest(root: &Path) -> String {
     let released = described(&last::source(), "tenure");
     let features: Vec<_> = features(&released).into_iter().map(|(name, _)| name).collect();
     let library = root.join("crates/tenure");
-    // A program links only one SQLite, so it must take the library's version.
-    let used = described(root, "tenure");
-    let mut dependencies = used["dependencies"].as_array().into_iter().flatten();
-    let rusqlite = &dependencies.find(|it| it["name"] == "rusqlite").expect("rusqlite")["req"];
     format!(
         r#"[workspace]
 members = ["crates/{FEATURES}"]
@@ -108,7 +104,7 @@ tenure = {{ path = {library:?}, features = {features:?} }}
 anyhow = "1"
 futures-core = {{ version = "0.3", default-features = false }}
 redis = {{ version = "1", default-features = false }}
-rusqlite = {{ version = {rusqlite}, default-features = false }}
+rusqlite = {{ version = "*", default-features = false }}
 rustls = {{ version = "0.23", default-features = false }}
 serde_core = {{ version = "1", default-features = false }}
 sha1_smol = "1"

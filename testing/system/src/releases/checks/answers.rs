@@ -223,13 +223,6 @@ fn changed(name: &str, old: &Value, today: &Value) -> Option<String> {
         (Value::Number(_), Value::Number(_)) | (Value::String(_), Value::String(_)) if varies => {
             None
         }
-        // A report describes a foreign value only by its length, since the value may be a secret.
-        (Value::String(old), Value::String(today))
-            if old.starts_with("another library's value ")
-                && today.starts_with("another library's value of ") =>
-        {
-            None
-        }
         _ if old == today => None,
         _ => Some(format!("{name} was {old}, and is {today}")),
     }

@@ -1,5 +1,5 @@
-//! A rolling upgrade under load. The release's clients wait for no replica and today's do, so a
-//! replica restarts while both run. No lock may get a second holder, and no call may fail.
+//! A rolling upgrade under load, during which a replica restarts while both versions run. No lock
+//! may get a second holder, and no call may fail.
 
 use std::fs;
 use std::path::Path;

@@ -32,8 +32,8 @@ fn assert_one_lock(versions: &Versions, address: &str) {
     assert_order(versions, &Jobs::at(address));
 }
 
-/// A version that ignored the parameter would share the lock just as well. Today's waits by
-/// default, so only a zero shows that it reads the parameter.
+/// A version that ignored the parameter would share the lock just as well. Both wait by
+/// default, so only a zero shows that they read the parameter.
 fn assert_both_wait_for_replicas(versions: &Versions, servers: &Deployment, setting: &str) {
     let address = &servers.url_with(setting);
     for tool in [&versions.old, &versions.today] {
