@@ -83,8 +83,8 @@ async def test_a_cancelled_wait_a_set_and_an_outage_are_refusals(aio, rival, pro
     counts = reported()
     assert counts["tenure_refused_total busy"] == 51
     assert counts["tenure_refused_total unavailable"] == 1
-    # The series exists, so the alerts do not take the set's first key for a granted call.
-    assert counts["tenure_granted_total"] == 0
+    # The set has acquired its first key, but that is no granted call.
+    assert "tenure_granted_total" not in counts
 
 
 def test_nothing_is_counted_without_a_hook(blocking, key):

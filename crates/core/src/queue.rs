@@ -20,8 +20,7 @@ impl Channel {
 
     /// The channel of a new connection to a server, from 64 random bits.
     ///
-    /// The suffix `:2` stands for wire format 2. The scripts of 0.1.8 send each grant twice to a
-    /// channel without it.
+    /// The suffix `:2` stands for wire format 2.
     #[must_use]
     pub fn of_connection(random: u64) -> Self {
         Self::named(&format!("tenure:{random:016x}:2"))

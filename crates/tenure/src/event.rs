@@ -114,9 +114,6 @@ pub(crate) fn granted(class: &Class) {
 #[cfg_attr(not(feature = "metrics"), expect(unused_variables, reason = "it is only counted"))]
 pub(crate) fn refused(class: &Class, reason: ErrorKind) {
     count!("tenure_refused_total", "class" => Class::clone(class), "reason" => reason.name());
-    // Add 0, so that `tenure_granted_total` exists even if nothing was granted. If it is missing,
-    // the alert rules that users have copied from 0.1.8 count acquisitions instead.
-    report!(counter!("tenure_granted_total", "class" => Class::clone(class)).increment(0));
 }
 
 /// Logs that another client holds the lock without a TTL. It is a warning, since such a key may
