@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"example.com/tenure"
+	"github.com/go-sql-driver/mysql"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/redis/go-redis/v9"
 )
@@ -242,6 +243,21 @@ func TestAnOldSnapshotFails(t *testing.T) {
 		}
 		d.has(8)
 	}
+}
+
+func TestSnapshotIsolationWrapsTheDriversError(t *testing.T) {
+	d := newDatabase(t, tenure.MySQL)
+	old := d.begin()
+	d.ok(old.exec("SET innodb_snapshot_isolation = ON"))
+	d.ok(old.readStock(new(int)))
+	guard := hold(t, d.lock)
+	d.sell(guard)
+
+	err := d.rejects(guard, old, "1020", tenure.ErrUnavailable)
+	if _, isDrivers := errors.AsType[*mysql.MySQLError](err); !isDrivers {
+		t.Fatal("the driver's error is hidden")
+	}
+	d.has(9)
 }
 
 func TestASetFencesEachOfItsLocks(t *testing.T) {

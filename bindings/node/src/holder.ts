@@ -99,7 +99,7 @@ export abstract class Holder {
    * unchanged.
    * @throws {TenureError} `lost` with `refused`; `invalid` if there is no transaction, table or
    * permission, or the lock is a semaphore; `unavailable` if a transaction of MySQL has read too
-   * early.
+   * early, for which MariaDB may throw its own error 1020 instead.
    * @param db A connection, or for an ORM a function that runs one statement in the transaction.
    * @param dialect Only a function needs it.
    * @example await guard.fence((s) => tx.$queryRawUnsafe(s), "postgresql");

@@ -148,6 +148,18 @@ for (const driver of [POSTGRES, MYSQL]) {
       }
     });
 
+    if (driver === MYSQL) {
+      test("MariaDB's snapshot isolation throws the driver's own error", async (t) => {
+        const lock = connect(t).lock(uniqueKey());
+        const early = await open(t);
+        await early.query("SET innodb_snapshot_isolation = ON");
+        await early.query("BEGIN");
+        await early.query("SELECT quantity FROM stock");
+        await lock.run((guard) => sell(guard, admin));
+        await lock.run((guard) => assert.rejects(guard.fence(early), { errno: 1020 }));
+      });
+    }
+
     test("sets and memory:// are fenced until their release, and permits never", async (t) => {
       const db = await open(t);
       const client = connect(t);

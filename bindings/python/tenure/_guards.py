@@ -165,7 +165,8 @@ class _Block(_base.Hold, _native.Block):
         Raises:
             Refused: The lease has ended.
             Invalid: There is no transaction, table or permission, or the lock is shared.
-            Unavailable: On MySQL, the transaction has read too early. Repeat it.
+            Unavailable: On MySQL, the transaction has read too early. Repeat it. MariaDB may
+                raise its own error 1020 instead.
         """
         _sql_data.fence(self._held, db, model, dialect)
 

@@ -231,6 +231,23 @@ def test_an_old_snapshot_fails(blocking, database, key, kind):
     assert database.stock() == 8
 
 
+@pytest.mark.parametrize("kind", ["mysql"])
+def test_snapshot_isolation_raises_the_drivers_error(blocking, database, key):
+    with database.connect() as early, database.connect() as db:
+        run(early, "SET innodb_snapshot_isolation = ON")
+        assert run(early, READ) == 10
+        with blocking.lock(key).acquire() as guard:
+            deduct(guard, db)
+            db.commit()
+        with blocking.lock(key).acquire() as guard:
+            with pytest.raises(pymysql.OperationalError, match="1020"):
+                deduct(guard, early)
+            early.rollback()
+            deduct(guard, early)
+            early.commit()
+    assert database.stock() == 8
+
+
 @each_kind
 def test_autocommit_and_a_missing_table(blocking, database, key):
     with blocking.lock(key).acquire() as guard:

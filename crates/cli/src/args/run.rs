@@ -587,7 +587,8 @@ the TTL can end, in whatever group or session they are. A tenure run among them 
 own lock before that. On systems other than Linux only CMD's group is reached. Processes of
 another user cannot be ended and are named: use sudo tenure run, not tenure run sudo. If
 tenure is killed by SIGKILL on Linux, so are CMD's group and the descendants' other groups that
-are over a second old. Start a daemon that must survive with setsid.
+are over a second old. Start a daemon that must survive with setsid. In a user namespace, such as
+a rootless container's, a step of another user survives too: change the user before tenure starts.
 
 Nesting: a tenure run for the same lock inside CMD waits for the outer one, which waits for CMD,
 and says so: use --reentrant, -n or --wait there. --reentrant knows only the locks of the nearest

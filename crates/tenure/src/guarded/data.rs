@@ -19,6 +19,9 @@ use crate::{blocking::block_on, error::GuardError};
 /// after the lock's TTL or 5 s, whichever is longer, and is retried for at most a minute. A request
 /// and a reply may each have 32 MiB. In a cluster or behind a proxy, each key needs the lock's hash
 /// tag.
+///
+/// A client limits its calls at one server, and further ones wait. If the server syncs each write
+/// to a slow disk, raise that limit with `?max_guarded_calls=N` in the address.
 #[derive(Clone, Debug)]
 pub struct Data(pub(super) Leases);
 

@@ -38,7 +38,8 @@ pub(super) fn claim_in_mysql(rows: &[FenceRow]) -> String {
     // Use an upsert although the rows exist, since it never scans. Its values come from a `SELECT`,
     // because MySQL 8 warns of `VALUES()`, and some drivers turn a warning into an error. Each
     // assignment sees the earlier ones, which in this order leave the condition as it was. MySQL
-    // 5.7 refuses an `IF` between two character sets.
+    // 5.7 refuses an `IF` between two character sets. Only with `binlog_format=STATEMENT` does this
+    // form cause a warning: 1592, that it is unsafe for replication.
     format!(
         "INSERT INTO tenure_fences (name, fence, holder, turn) \
          SELECT row_name, new_fence, new_holder, 1 FROM {} ON DUPLICATE KEY UPDATE \

@@ -14,6 +14,9 @@ use rustix::process::Pid;
 /// When one end of a pipe is closed, the kernel signals the owner of the other end. Both ends
 /// belong to tenure and are armed, so it does not matter which is closed first. The kernel
 /// remembers the group itself, so the signal cannot hit a later group with the same id.
+///
+/// The signal reaches a process of another user only if tenure is the host's root. The root of a
+/// user namespace is not enough, although it may send that process a signal with `kill`.
 #[derive(Debug)]
 pub(crate) struct Tripwire {
     ends: [OwnedFd; 2],
