@@ -35,8 +35,8 @@ type Guard struct {
 	result  error
 	commits commitOrder
 	running runningCommits
-	// isWatched is set once the holder has asked for the end of the lease, or was told of it. A job's work that returns
-	// after a loss may then have stopped early.
+	// isWatched is set once the holder was told of the end of the lease, or has a channel that can tell it. A job's work
+	// that returns after a loss may then have stopped early.
 	isWatched atomic.Bool
 
 	mu    sync.Mutex

@@ -4,6 +4,7 @@ package tenure
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"time"
 
@@ -61,13 +62,51 @@ func TestAJobThatFinishesUnawareOfItsLossHasSucceeded(t *testing.T) {
 			// None of these can make the work stop later.
 			_ = ctx.Value("user")
 			_ = run.Context()
-			err := run.Err()
+			err := errors.Join(run.Err(), ctx.Err(), context.Cause(ctx), run.Context().Err())
 			time.Sleep(2 * time.Second)
 			return err
 		}, JobRan)
 		w.hasRecorded("1 succeeded")
 		w.isFree()
 	})
+}
+
+func TestAJobThatHoldsTheChannelOfItsContextFailsAtALoss(t *testing.T) {
+	forJobsOnOneServer(t, func(w *jobWorld) {
+		w.calls(w.hostWith(heldForASecond), nightly, func(ctx context.Context, _ *JobRun) error {
+			done := ctx.Done()
+			w.ok(ctx.Err())
+			<-done
+			return nil
+		}, JobRan, ErrLost)
+		w.hasRecorded("1 failed")
+	})
+}
+
+func TestAJobThatFinishesDuringAShutdownRunsOnce(t *testing.T) {
+	for name, finish := range map[string]func(context.Context){
+		"it has used the channel": func(ctx context.Context) { <-ctx.Done() },
+		"it then outlasts its lease": func(ctx context.Context) {
+			if ctx.Err() != nil {
+				time.Sleep(2 * time.Second)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			forJobsOnOneServer(t, func(w *jobWorld) {
+				service, shutDown := context.WithCancel(w.Context())
+				defer shutDown()
+				period := Period{Name: "tonight", Retries: 1}
+				work := func(ctx context.Context, _ *JobRun) error {
+					shutDown()
+					finish(ctx)
+					return nil
+				}
+				w.ends(w.begin(service, w.hostWith(heldForASecond), period, 0, work), JobRan)
+				w.calls(w.host(), period, w.forbidden, JobDone)
+			})
+		})
+	}
 }
 
 func TestGuardedCallsThatSucceedLeaveAJobUnawareOfItsLoss(t *testing.T) {

@@ -61,7 +61,8 @@ func (r *JobRun) telling(err error) error {
 	return err
 }
 
-// watchedContext is a context of a job's work. It notes when the work asks whether it has ended.
+// watchedContext is a context of a job's work. It notes when it tells the work of a loss, or hands out its channel,
+// which can do so unseen.
 type watchedContext struct {
 	context.Context
 	guard *Guard
@@ -82,6 +83,10 @@ func (c watchedContext) Done() <-chan struct{} {
 }
 
 func (c watchedContext) Err() error {
-	c.guard.isWatched.Store(true)
-	return c.Context.Err()
+	err := c.Context.Err()
+	// While the lease lasts, the error is that of a shutdown, which never changes a job's result.
+	if err != nil && c.guard.Err() != nil {
+		c.guard.isWatched.Store(true)
+	}
+	return err
 }

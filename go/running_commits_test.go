@@ -123,3 +123,29 @@ func TestAJobWhoseCommitFailsAfterItsWorkIsRecordedAsFailed(t *testing.T) {
 		w.check(outcome == JobFailed, "the next call has found %v", outcome)
 	})
 }
+
+func TestAJobWithAProgressTickerWaitsOnlyForItsRunningCommit(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		u := w.user()
+		// A commit takes longer than the ticker's interval, so the next begins as soon as the last has returned.
+		u.network.setLatency(150 * time.Millisecond)
+		var ticker <-chan error
+		var returned time.Time
+		work := func(ctx context.Context, run *JobRun) error {
+			ticker = inBackground(func() error {
+				for tick := time.Tick(100 * time.Millisecond); ctx.Err() == nil; <-tick {
+					_ = run.Data().Commit(ctx, func(p redis.Pipeliner) { p.Incr(ctx, w.key+":progress") })
+				}
+				return nil
+			})
+			time.Sleep(2 * time.Second)
+			returned = time.Now()
+			return nil
+		}
+		outcome, err := u.lock.Once(w.Context(), Period{Name: "tonight"}, 0, work)
+		w.ok(err)
+		w.check(outcome == JobRan, "the call has found %v", outcome)
+		w.check(time.Since(returned) < 2*time.Second, "the job has ended %v after its work", time.Since(returned))
+		w.ok(<-ticker)
+	})
+}
