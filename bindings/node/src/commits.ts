@@ -1,21 +1,15 @@
-// Follows the commits and fences under one lease, so that its end reports no success for one that
+// Follows the calls and fences under one lease, so that its end reports no success for a commit that
 // the work has not awaited.
 
 import { invalid } from "./errors.js";
-import { nextTurn } from "./thread.js";
-
-/**
- * How many commits in a row the end of a hold waits for. Without a limit, a forgotten loop that
- * commits until it is refused would keep the lock forever.
- */
-const MAX_ROUNDS = 1_000;
+import { type GuardedCall, WindDown } from "./wind-down.js";
 
 /**
  * A promise that tells when the program subscribes to it. It is a subclass, since `await` does not
  * call the `then` of a plain promise.
  */
 class Watched extends Promise<void> {
-  isObserved = false;
+  /** Called at the first subscription. */
   onObserved: (() => void) | undefined;
 
   static override get [Symbol.species](): PromiseConstructor {
@@ -32,8 +26,8 @@ class Watched extends Promise<void> {
     onValue?: ((value: void) => A | PromiseLike<A>) | null,
     onError?: ((error: unknown) => B | PromiseLike<B>) | null,
   ): Promise<A | B> {
-    this.isObserved = true;
     this.onObserved?.();
+    this.onObserved = undefined;
     return super.then(onValue, onError);
   }
 
@@ -43,39 +37,68 @@ class Watched extends Promise<void> {
   }
 }
 
-interface RunningCommit {
+interface Commit {
   readonly result: Watched;
-  readonly sending: Promise<void>;
-  /** Whether the program has seen another commit fail while it was awaiting this one. */
-  isExcused: boolean;
+  /** How many failures the program had seen when it subscribed to the result, if it has. */
+  observedAfter?: number;
+}
+
+/** The errors of commits that the end of a hold has thrown. */
+const thrownAtEnd = new WeakSet<object>();
+
+/** Whether a release has thrown this error for a commit, and not for the release itself. */
+export function isOfCommit(error: unknown): boolean {
+  return thrownAtEnd.has(error as object);
 }
 
 export class Commits {
-  readonly #running = new Set<RunningCommit>();
+  /** The work's reads and commits that have not returned yet. */
+  readonly #running = new Set<GuardedCall>();
   /** The failed commits that the end of the hold must report, in the order of their failures. */
-  readonly #failures = new Map<RunningCommit, unknown>();
+  readonly #failures = new Map<Commit, unknown>();
   readonly #unawaitedFences = new Set<Watched>();
+  /** How often a commit has failed that the work was awaiting. */
+  #seenFailures = 0;
+  #isWorking = true;
+  /**
+   * Whether calls have run side by side. One may then have returned together with the work's last
+   * call, and its caller may be a few microtasks away from a commit.
+   */
+  #haveOverlapped = false;
+  #windDown: WindDown | undefined;
   #settling: Promise<void> | undefined;
 
   /** Whether `settle` has anything to wait for or to report. */
   get areUnsettled(): boolean {
-    return this.#running.size + this.#failures.size + this.#unawaitedFences.size > 0;
+    return this.#mustWait || this.#failures.size + this.#unawaitedFences.size > 0;
+  }
+
+  get #mustWait(): boolean {
+    return this.#running.size > 0 || this.#haveOverlapped || this.#windDown !== undefined;
+  }
+
+  /** Notes that the hold has ended, so that later calls report only to their callers. */
+  close(): void {
+    this.#isWorking = false;
+  }
+
+  /** Follows a read, since it may lead to a commit. Its failure is left to its caller. */
+  trackRead<T>(reading: Promise<T>): Promise<T> {
+    const call = this.#admit("read");
+    return call ? this.#follow(call, reading) : reading;
   }
 
   /** Follows a commit that has begun. Returns the promise to give to the program. */
   track(sending: Promise<void>): Promise<void> {
-    const follow = async (): Promise<void> => {
-      try {
-        await sending;
-      } catch (error) {
-        this.#noteFailure(commit, error);
-        throw error;
-      } finally {
-        this.#running.delete(commit);
-      }
-    };
-    const commit: RunningCommit = { result: Watched.of(follow()), sending, isExcused: false };
-    this.#running.add(commit);
+    const call = this.#admit("commit");
+    if (!call) {
+      return sending;
+    }
+    const result = this.#follow(call, sending, (error) => {
+      this.#noteFailure(commit, error);
+    });
+    const commit: Commit = { result: Watched.of(result) };
+    commit.result.onObserved = () => (commit.observedAfter = this.#seenFailures);
     return commit.result;
   }
 
@@ -90,34 +113,66 @@ export class Commits {
     return result;
   }
 
-  #noteFailure(commit: RunningCommit, error: unknown): void {
-    if (commit.isExcused) {
+  /** Registers a call that begins now, unless it is no part of the work. */
+  #admit(kind: GuardedCall["kind"]): GuardedCall | undefined {
+    const call = this.#isWorking ? { kind, hasLateCommit: false } : this.#windDown?.admit(kind);
+    if (call) {
+      this.#haveOverlapped ||= this.#running.size > 0;
+      this.#running.add(call);
+    }
+    return call;
+  }
+
+  async #follow<T>(
+    call: GuardedCall,
+    outcome: Promise<T>,
+    onFailure?: (error: unknown) => void,
+  ): Promise<T> {
+    try {
+      return await outcome;
+    } catch (error) {
+      onFailure?.(error);
+      throw error;
+    } finally {
+      this.#running.delete(call);
+      if (this.#windDown) {
+        await this.#windDown.turnOf(call);
+      }
+    }
+  }
+
+  #noteFailure(commit: Commit, error: unknown): void {
+    const { result, observedAfter } = commit;
+    // `Promise.all` rejects at its first failure, which stands for those of its other commits.
+    if (observedAfter !== undefined && observedAfter < this.#seenFailures) {
       return;
     }
     if (this.#settling) {
       // A subscriber does not count now: it may be a callback of `forEach`, which nobody awaits.
       this.#failures.set(commit, error);
-      commit.result.markHandled();
-    } else if (commit.result.isObserved) {
-      // `Promise.all` rejects at its first failure, which stands for those of its other commits.
-      for (const other of this.#running) {
-        other.isExcused = other.result.isObserved;
-      }
-    } else {
+      result.markHandled();
+    } else if (observedAfter === undefined) {
       this.#failures.set(commit, error);
-      commit.result.onObserved = () => this.#failures.delete(commit);
+      result.onObserved = () => this.#failures.delete(commit);
+    } else {
+      this.#seenFailures += 1;
     }
   }
 
   /**
-   * Waits for the running commits, and for those that their callers then begin. It never rejects,
-   * and each commit ends by its own timeout.
+   * Ends the work, and waits for its calls as `WindDown` describes. Gives `false` if that has cut
+   * off a commit. It never rejects.
    */
-  async ended(): Promise<void> {
-    for (let round = 0; round < MAX_ROUNDS && this.#running.size > 0; round++) {
-      await Promise.allSettled(Array.from(this.#running, ({ sending }) => sending));
-      await nextTurn();
+  async ended(): Promise<boolean> {
+    this.close();
+    if (!this.#mustWait) {
+      return true;
     }
+    const isComplete = await (this.#windDown ??= new WindDown(this.#running)).result;
+    this.#windDown = undefined;
+    this.#haveOverlapped = false;
+    this.#running.clear();
+    return isComplete;
   }
 
   /** Waits as `ended` does, and then throws the first failure that the program has not seen. */
@@ -126,17 +181,22 @@ export class Commits {
   }
 
   async #settle(): Promise<void> {
-    await this.ended();
+    const isComplete = await this.ended();
     const failures = [...this.#failures.values()];
     const hasUnawaitedFence = this.#unawaitedFences.size > 0;
     this.#failures.clear();
     this.#unawaitedFences.clear();
     this.#settling = undefined;
     if (failures.length > 0) {
-      throw failures[0];
+      const [first] = failures;
+      if (typeof first === "object" && first !== null) {
+        thrownAtEnd.add(first);
+      }
+      throw first;
     }
-    if (this.#running.size > 0) {
-      throw invalid("commit", "commits keep coming after the end of the work; await them in it");
+    if (!isComplete) {
+      const why = "commits keep coming 5 s after the end of the work, so some may be missing";
+      throw invalid("commit", `${why}; await them in the work, or stop their loop there`);
     }
     if (hasUnawaitedFence) {
       const why = "it was never awaited, so its transaction may not be fenced";

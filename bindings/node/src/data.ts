@@ -22,8 +22,13 @@ type NodeBuffer = typeof globalThis extends {
  *
  * Calls go to the lock's current server, also after a restart or failover. They time out after the
  * TTL, or after 5 s if that is longer. A request and a reply may each have 32 MiB. Each call waits
- * for the guard's earlier commits. So does the end of the hold, unless the work has failed, and it
- * throws the error of a commit that nobody has awaited.
+ * for the guard's earlier commits.
+ *
+ * Await each call in the work. If successful work has not, the release waits for the commits that
+ * are running, and throws the error of one that fails. For up to 5 s, it also waits for running
+ * reads, and for each call that directly follows an awaited one, as in a forgotten async function.
+ * It throws `invalid` if it must then cut off such a chain that commits. It does not wait for any
+ * other later call, such as a timer's.
  * @example
  * const stock = await guard.data.read("GET", "stock:7");
  * if (stock === null) {
@@ -105,7 +110,7 @@ export class Data implements FullGuardData {
   async #read(command: RedisCommand, wantsBytes: boolean): Promise<unknown> {
     const { held } = this.#lease;
     const words = prefixed(wordsOf("command", command), this.#keyPrefix());
-    const outcome = await this.#afterCommits(held.readData(words, wantsBytes));
+    const outcome = await this.#reading(held.readData(words, wantsBytes));
     return inThisRealm(this.#valueOf(outcome));
   }
 
@@ -124,7 +129,7 @@ export class Data implements FullGuardData {
     refuseSurplus(surplus);
     const { held } = this.#lease;
     const words = commandsOf(commands, this.#keyPrefix(), '["GET", key]');
-    const outcome = await this.#afterCommits(held.readAllData(words, wantsBytes));
+    const outcome = await this.#reading(held.readAllData(words, wantsBytes));
     return inThisRealm(this.#valueOf(outcome));
   }
 
@@ -160,6 +165,10 @@ export class Data implements FullGuardData {
    */
   #afterCommits<T>(call: Call<T>): Promise<Outcome<T>> {
     return this.#lastCommit ? this.#lastCommit.then(() => outcomeOf(call)) : outcomeOf(call);
+  }
+
+  #reading<T>(call: Call<T>): Promise<Outcome<T>> {
+    return this.#lease.commits.trackRead(this.#afterCommits(call));
   }
 
   #valueOf<T>(outcome: Outcome<T>): T {

@@ -23,8 +23,8 @@ const dropped = new FinalizationRegistry((lease: Lease) => {
   );
 });
 
-/** Reads the private field of a guard. @internal */
-export let leaseOf: (guard: BaseGuard) => Lease;
+/** Reads the private field of a guard; `undefined` for a stub or a `Proxy`. @internal */
+export let leaseOf: (guard: BaseGuard) => Lease | undefined;
 
 /** Releases a guard at the end of a block, which never waits for an earlier release. @internal */
 export let releaseOnce: (guard: BaseGuard) => Promise<unknown>;
@@ -45,7 +45,7 @@ export abstract class BaseGuard extends Holder {
   }
 
   static {
-    leaseOf = (guard) => guard.#lease;
+    leaseOf = (guard) => (#lease in guard ? guard.#lease : undefined);
     releaseOnce = (guard) => guard.#releaseOnce();
     addDisposal(this.prototype, "asyncDispose", async function () {
       // Do this outside the `try`, which would swallow a commit's `unavailable`.
@@ -78,8 +78,8 @@ export abstract class BaseGuard extends Holder {
   }
 
   /**
-   * Waits for the commits that have begun, and releases the lock. If one of them fails, it throws
-   * that error after the release.
+   * Waits for the reads and commits that are running, as `GuardData` describes, and releases the
+   * lock. If one of those commits fails, it throws that error after the release.
    *
    * A further call waits up to 2 s for a release that is not confirmed yet. It succeeds once that
    * is confirmed, or the TTL has passed.

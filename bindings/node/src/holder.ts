@@ -79,7 +79,8 @@ export abstract class Holder {
    * this kind of lock cannot be guarded; `unavailable` if the server has not answered.
    */
   read(redis: RedisClient, ...command: RedisCommand): Promise<unknown> {
-    return this.#lease.reporting(read(this.#lease.held, redis, [...command]));
+    const reading = this.#lease.reporting(read(this.#lease.held, redis, [...command]));
+    return this.#lease.commits.trackRead(reading);
   }
 
   /**

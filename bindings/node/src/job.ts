@@ -70,7 +70,8 @@ export class Job {
   /**
    * Runs `work` under the lock if the job is due, and records its result. An error of the work is a
    * failure, and is thrown again. A loss aborts `run.signal`, and the work is still awaited. If it
-   * has used `signal` or `validFor`, or was told of the loss, its return is then a failure too.
+   * was told of the loss, or has used `signal` or `validFor`, which could tell it, its return is
+   * then a failure too. An `ensureHeld` that has passed does not count.
    * The run keeps the process alive for as long as it has its lease.
    *
    * `signal` and `Client.close` end only the wait, which uses up no attempt. After `signal`, the call

@@ -197,7 +197,7 @@ export class Lease {
     }
   }
 
-  /** Waits for the commits that have begun. If one fails, releases the lease, and throws. */
+  /** Waits for the work's calls. If a commit fails, releases the lease, and throws. */
   async awaitCommits(): Promise<void> {
     try {
       await this.commits.settle();
@@ -270,6 +270,7 @@ export class Lease {
 
   #close(): void {
     this.#isOpen = false;
+    this.commits.close();
     this.#stopWatching?.();
     // If there is a signal, `loss()` aborts it. Otherwise skip the call, since it builds an error,
     // which is slow.

@@ -1,5 +1,6 @@
 import { abortSignal, callback, count, onlyOptions, text, wait } from "./arguments.js";
 import type { Callers } from "./callers.js";
+import { isOfCommit } from "./commits.js";
 import { hasCode, invalid, wrongType } from "./errors.js";
 import { type BaseGuard, Guard, leaseOf, releaseOnce, SetGuard } from "./guard.js";
 import type { Lease } from "./lease.js";
@@ -49,8 +50,8 @@ export abstract class BaseLock<G extends BaseGuard> {
   /**
    * Runs `work` under the lock, and releases the lock when its promise settles. A loss aborts
    * `guard.signal`; the work is still awaited. If the work fails, its error is thrown rather than
-   * that of the release. Otherwise the release waits for the commits that have begun, and the call
-   * fails if one of them does.
+   * that of the release. Otherwise the release waits for the reads and commits that are running, as
+   * `GuardData` describes, and the call fails if one of those commits does.
    * @example await lock.run((guard) => ship(guard.fencingToken, guard.signal), { wait: 5_000 });
    * @throws {TenureError} `busy` after `wait`, or `lost` if the lease ended before the work did.
    */
@@ -58,26 +59,35 @@ export abstract class BaseLock<G extends BaseGuard> {
     callback("work", work);
     refuseLazy(work);
     const guard = await this.acquire(options);
-    const lease = leaseOf(guard);
+    // A test or a tracer may have replaced `acquire`. Its guard then has no lease that is in reach,
+    // and only its own `release` can end it.
+    let lease: Lease | undefined;
     let result: Awaited<T>;
     try {
+      lease = leaseOf(guard);
       // Check the lease again, since another caller's work may have blocked the event loop since
       // the grant.
       guard.ensureHeld();
       result = await work(guard);
       refuseLazy(result);
-      if (lease.commits.areUnsettled) {
+      if (lease?.commits.areUnsettled) {
         await lease.commits.settle();
       }
     } catch (error) {
-      const failure = await lease.release().catch((caught: unknown) => caught);
-      throw isAbortedBy(error, failure) ? failure : error;
+      try {
+        await (lease ?? guard).release();
+      } catch (failure) {
+        if (isAbortedBy(error, failure)) {
+          throw failure;
+        }
+      }
+      throw error;
     }
     try {
-      await releaseOnce(guard);
+      await (lease ? releaseOnce(guard) : guard.release());
     } catch (error) {
       // Ignore an unconfirmed release: the work is done, and the engine retries the release.
-      if (!hasCode(error, "unavailable")) {
+      if (!hasCode(error, "unavailable") || isOfCommit(error)) {
         throw error;
       }
     }

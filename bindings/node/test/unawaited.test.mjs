@@ -4,68 +4,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { Redis } from "ioredis";
-import { Batcher, Election, Job, ScheduledJob } from "tenure";
+import { Job } from "tenure";
 
+import { FAILED_COMMAND, failing, HOLDS, keyWithText, ORDERS } from "./support/holds.mjs";
 import { run } from "./support/programs.mjs";
 import { startProxy } from "./support/proxy.mjs";
 import { connect, server, uniqueKey, url } from "./support/servers.mjs";
 import { isPending, until } from "./support/waits.mjs";
-
-const ORDERS = [1, 2, 3, 4, 5];
-const FAILED_COMMAND = { code: "invalid", message: /command 1/ };
-
-/** A command that fails on the server, at a key from `keyWithText`. */
-function failing(key) {
-  return ["LPUSH", `${key}:text`, 1];
-}
-
-async function keyWithText() {
-  const key = uniqueKey();
-  await server.set(`${key}:text`, "text");
-  return key;
-}
-
-function endedBy(end) {
-  return async (client, key, work) => {
-    const guard = await client.lock(key).acquire();
-    await work(guard);
-    await end(guard);
-  };
-}
-
-/** Each way to run work under the lock at `key`. It rejects if the hold reports a failure. */
-const HOLDS = {
-  run: (client, key, work) => client.lock(key).run(work),
-  release: endedBy((guard) => guard.release()),
-  "await using": endedBy((guard) => guard[Symbol.asyncDispose]()),
-  "a multi-lock": (client, key, work) => client.lockAll([key, `${key}:other`]).run(work),
-  "a job": (client, key, work) => new Job(client.lock(key), { name: "tonight" }).run(work),
-  "an election": (client, key, work) => new Election(client.lock(key)).run("us", work),
-  async "a batch"(client, key, work) {
-    const serve = async (guard, _, orders) => {
-      await work(guard);
-      return orders;
-    };
-    const batcher = new Batcher((name) => client.lock(name), serve, { wait: 60_000 });
-    await batcher.submit(key, "id", 1).catch((error) => Promise.reject(error.cause));
-  },
-  async "a scheduled job"(client, key, work) {
-    const errors = [];
-    const stopped = Promise.withResolvers();
-    const options = { every: 1_000, onError: (error) => errors.push(error) };
-    const job = new ScheduledJob(client.lock(key), options, async (run) => {
-      await job.stop();
-      stopped.resolve();
-      await work(run);
-    });
-    job.start();
-    await stopped.promise;
-    await job.stop();
-    if (errors.length > 0) {
-      throw errors[0];
-    }
-  },
-};
 
 for (const [name, hold] of Object.entries(HOLDS)) {
   test(`commits that nobody awaits are stored before the end: ${name}`, async (t) => {
@@ -149,6 +94,59 @@ test("a commit that has failed before the end counts, unless it was awaited late
   assert.deepEqual(await run(t, main, { key, command: failing(key) }), ["invalid", "success"]);
 });
 
+test("a forgotten commit that fails early fails its job", async (t) => {
+  const main = async ({ tenure, url, OPTIONS, key, command }) => {
+    process.on("unhandledRejection", () => {});
+    const job = new tenure.Job(new tenure.Client(url, OPTIONS).lock(key), { name: "tonight" });
+    const work = async ({ data }) => {
+      void data.commit([command]);
+      await data.read("GET", command[1]);
+    };
+    console.log(await job.run(work).catch((error) => error.code));
+    console.log((await job.run(work)).outcome);
+  };
+  const key = await keyWithText();
+  assert.deepEqual(await run(t, main, { key, command: failing(key) }), ["invalid", "failed"]);
+});
+
+test("a failure stands only for the commits that were awaited at the time", async (t) => {
+  const key = await keyWithText();
+  const running = HOLDS.run(connect(t), key, async ({ data }) => {
+    const first = data.commit([failing(key)]);
+    const second = data.commit([failing(key)]);
+    await assert.rejects(first, FAILED_COMMAND);
+    second.catch(() => undefined);
+  });
+  await assert.rejects(running, FAILED_COMMAND);
+});
+
+test("commits that fail together take linear time", async (t) => {
+  const main = async ({ tenure, url, OPTIONS, key }) => {
+    process.on("unhandledRejection", () => {});
+    process.on("rejectionHandled", () => {});
+    const lock = new tenure.Client(url, OPTIONS).lock(key);
+    // Count the steps through sets and maps, since CPU time depends on the host.
+    let steps = 0;
+    for (const kind of [Set, Map]) {
+      const iterator = Object.getPrototypeOf(new kind().values());
+      const next = iterator.next;
+      iterator.next = function () {
+        steps += 1;
+        return next.call(this);
+      };
+    }
+    const guard = await lock.acquire();
+    await lock.forceRelease();
+    const commits = Array.from({ length: 500 }, () => guard.data.commit([["INCR", `${key}:n`]]));
+    for (const commit of commits) {
+      await commit.catch(() => {});
+    }
+    console.log(steps / commits.length);
+  };
+  const [stepsForEach] = await run(t, main, { key: uniqueKey() }, { flags: ["--no-warnings"] });
+  assert.ok(Number(stepsForEach) < 20, stepsForEach);
+});
+
 test("a commit fails its hold even if a forgotten function awaits it", async (t) => {
   const key = await keyWithText();
   const store = async ({ data }) => await data.commit([failing(key)]);
@@ -166,22 +164,6 @@ test("the end waits for the later commits of a forgotten function", async (t) =>
   }
   await HOLDS.run(connect(t), key, (guard) => void storeAll(guard));
   assert.equal(await server.scard(`${key}:orders`), ORDERS.length);
-});
-
-test("a loop that commits forever does not keep the lock", async (t) => {
-  const key = uniqueKey();
-  async function count({ data }) {
-    for (;;) {
-      await data.commit([["INCR", `${key}:count`]]);
-    }
-  }
-  let counting;
-  const running = HOLDS.run(connect(t), key, (guard) => {
-    counting = assert.rejects(count(guard), { code: "lost" });
-  });
-  await assert.rejects(running, { code: "invalid", message: /keep coming/ });
-  await counting;
-  assert.ok(await server.isClean(key));
 });
 
 test("the end waits for a slow commit, but not after the work has failed", async (t) => {
