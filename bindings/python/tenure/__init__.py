@@ -9,6 +9,8 @@ This is the API for threads and greenlets; `tenure.asyncio` has the same for asy
 Events go to the logger ``tenure``, and metrics to the hook of `report_metrics`.
 """
 
+import importlib
+
 from ._arguments import Key, Options, Seconds
 from ._client import Client, current_guard
 from ._credentials import Credentials
@@ -23,6 +25,12 @@ from ._scheduled_job import ScheduledJob
 from ._task_key import TaskKey
 
 __version__ = VERSION
+
+# With lazy imports, load these modules now for what they register: the exception classes, which
+# the engine raises before any Python code names one, and the log's exit hook, which must run after
+# those of the program.
+importlib.import_module("._errors", __name__)
+importlib.import_module("._log", __name__)
 
 __all__ = [
     "FENCE_TABLE",

@@ -91,6 +91,7 @@ class Hold:
         Without a renewal, the loss is reported earlier, by 2 % of the TTL or 50 ms, whichever is
         more. ``extend`` fails from then on.
         """
+        # Any answer counts, since the work may use it as a deadline.
         self._held.note_watcher()
         return self._held.valid_for()
 
@@ -120,6 +121,13 @@ class Hold:
         except Lost as loss:
             return loss.with_traceback(None)
         return None
+
+    def _is_cut_short(self) -> bool:
+        """Whether work that returns now fails because its lease has ended."""
+        return self._loss() is not None
+
+    def _note_end_of_work(self) -> None:
+        """Called when successful work has ended, but the release must still wait for its calls."""
 
     def _leave(self, error: BaseException | None) -> _native.Call[None] | None:
         """Ends the hold at the end of a block. Returns the call to wait for, if there is one."""
@@ -202,6 +210,9 @@ class SetHold(Hold):
 class RunHold(LockHold):
     """The lease of a job's run."""
 
+    # Whether the work is known to have finished, so that a later loss cannot have stopped it.
+    _has_finished = False
+
     def __init__(self, facts: dict[str, Any], key: Key, codec: Codec = DEFAULT) -> None:
         super().__init__(facts["held"], key, codec)
         self._attempt: int = facts["attempt"]
@@ -230,11 +241,17 @@ class RunHold(LockHold):
             code = _arguments.whole("code", code, -(2**31), 2**31 - 1)
         return self._held.fail(code)
 
+    def _is_cut_short(self) -> bool:
+        # Only work that was told of the loss, or could have been, may have stopped at it.
+        return not self._has_finished and self._held.is_watched() and super()._is_cut_short()
+
+    def _note_end_of_work(self) -> None:
+        self._has_finished = not self._is_cut_short()
+
     def _leave(self, error: BaseException | None) -> _native.Call[None] | None:
         if not _is_success(error):
             return self._held.fail(None)
-        # Work that watches its lease may have stopped at a loss, so it ends as under a plain lock.
-        if self._held.is_watched():
+        if self._is_cut_short():
             return super()._leave(error)
         # Any other work has finished. Send the result even if the lease has expired by the local
         # clock, since the servers may still accept it.

@@ -7,6 +7,7 @@ from typing import Any
 
 from . import _arguments, _base, _native, _sql_data, _user_client
 from ._arguments import Seconds
+from ._commits import Commits
 from ._errors import Error, Lost
 from ._wait import TimeIsUp, wait
 
@@ -21,6 +22,10 @@ class Data:
 
     It uses the lock's login, but not the client's prefix. Arguments are text, bytes or numbers.
     A request and a reply may each have 32 MiB. A call ends after the TTL, or 5 s if that is longer.
+
+    Let other threads finish inside the block. If it succeeds, its end waits for the commits that
+    they are running, and raises the error of one that fails. Their earlier and later commits, such
+    as those in the queue of a thread pool, report only to their callers.
     """
 
     __module__ = "tenure"
@@ -87,19 +92,24 @@ class Data:
             Unavailable: The writes may have been applied.
         """
         call = self._guard._held.commit_data(self._guard._codec.writes(commands))
-        wait(call)
+        with self._guard._commits.track():
+            wait(call)
 
 
 class _Block(_base.Hold, _native.Block):
     data = _base.View(Data)
 
+    def __init__(self, *args: Any) -> None:
+        super().__init__(*args)
+        self._commits = Commits()
+
     def lost(self, timeout: Seconds | None = None) -> Lost | None:
         """Waits until the lease is lost, and returns the error; ``None`` after ``timeout``."""
         longest = _arguments.limit("timeout", timeout)
-        self._held.note_watcher()
         try:
             wait(self._held.lost(), longest)
         except Lost as loss:
+            self._held.note_watcher()
             return loss
         except TimeIsUp:
             pass
@@ -148,7 +158,7 @@ class _Block(_base.Hold, _native.Block):
             Invalid: As for `read`; or a command has failed, and only those before it have run.
             Unavailable: The writes may have been applied.
         """
-        return _user_client.Commit(self._held, redis)
+        return _user_client.Commit(self._held, redis, self._commits)
 
     def fence(self, db: object, model: object = None, /, *, dialect: str | None = None) -> None:
         """Orders an SQL transaction after those of earlier holders, and before later ones.
@@ -179,13 +189,36 @@ class _Block(_base.Hold, _native.Block):
         *,
         block: int | None = None,
     ) -> None:
-        """Ends the hold. Raises `Lost` after a loss, unless the block has raised an error."""
+        """Ends the hold. Raises `Lost` after a loss, unless the block has raised an error.
+
+        After a successful block, it first waits for running commits, as `Data` describes.
+        """
+        if self._held.leave_nested(block):
+            self._check_after_nested_block(error)
+            return
+        if self._commits.are_running() and _base._is_success(error) and not self._is_cut_short():
+            self._await_commits()
+        self._end_hold(error)
+
+    def _check_after_nested_block(self, error: BaseException | None) -> None:
+        if self._held.is_open() and (loss := self._loss()):
+            self._judge(loss, error)
+
+    def _await_commits(self) -> None:
+        """Waits for other threads' commits. If one fails, ends the hold, and raises its error."""
+        if not self._held.is_open():
+            return
+        self._note_end_of_work()
+        try:
+            self._commits.settle()
+        except BaseException as error:
+            self._end_hold(error)
+            raise
+
+    def _end_hold(self, error: BaseException | None) -> None:
         call = None
         try:
-            if self._held.leave_nested(block):
-                if self._held.is_open():
-                    self._held.ensure_held()
-            elif call := self._leave(error):
+            if call := self._leave(error):
                 wait(call)
         except Error as failure:
             self._judge(failure, error)
@@ -198,7 +231,7 @@ class _Block(_base.Hold, _native.Block):
 
 class _Releasable(_Block):
     def release(self) -> None:
-        """Releases the lock.
+        """Releases the lock. Unlike the end of a block, it waits for no other thread's commit.
 
         A further call waits up to 2 s for a release that is not confirmed yet. It succeeds once
         that is confirmed, or the TTL has passed.
@@ -233,8 +266,9 @@ class Run(_Block, _base.RunHold):
 
     A ``with`` statement records that the job succeeded, or that it failed if the block raises
     an error other than that of its own ``sys.exit(0)``. The exit of a signal handler is a failure.
-    If the lease has ended, and the work has called `lost` or `valid_for` or has caught `Lost`, the
-    statement records no success and raises `Lost`.
+    If the lease has ended, and the work was told so or has called `valid_for`, the statement
+    records no success and raises `Lost`. A `lost` or `ensure_held` that found the lock held does
+    not count.
 
     The methods that record a result raise `Lost` if the lock was lost, and `Unavailable` if it is
     unknown whether the result was recorded.
@@ -243,7 +277,11 @@ class Run(_Block, _base.RunHold):
     __module__ = "tenure"
 
     def succeed(self) -> None:
-        """Records that the job is done for this period, and releases the lock."""
+        """Records that the job is done for this period, and releases the lock.
+
+        It first waits for running commits, as `Data` describes. If one fails, so does the job.
+        """
+        self._await_commits()
         if call := self._held.release() or self._held.await_release():
             wait(call)
 

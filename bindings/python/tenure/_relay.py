@@ -3,9 +3,21 @@
 import _thread
 import importlib
 import socket
-from collections.abc import Callable
+from typing import cast
 
 from ._bell import Bell
+
+
+def new_gate() -> _thread.LockType:
+    """Returns a lock for one thread or greenlet to wait on, until another releases it."""
+    # gevent may not have patched threads, and a thread's lock would block its event loop.
+    if _has_gevent_sockets():
+        return cast(_thread.LockType, importlib.import_module("gevent.lock").Semaphore())
+    return _thread.allocate_lock()
+
+
+def _has_gevent_sockets() -> bool:
+    return socket.socket.__module__.startswith("gevent")
 
 
 class Relay:
@@ -18,19 +30,14 @@ class Relay:
         self.bell = Bell()
         self.is_open = True
         self._gates: dict[int, _thread.LockType] = {}
-        self._new_gate: Callable[[], _thread.LockType]
-        # If gevent has patched sockets, use its semaphores and greenlets. It may not have patched
-        # threads, and a thread's lock would block gevent's event loop.
-        if socket.socket.__module__.startswith("gevent"):
-            self._new_gate = importlib.import_module("gevent.lock").Semaphore
+        if _has_gevent_sockets():
             importlib.import_module("gevent").spawn(self._run)
         else:
-            self._new_gate = _thread.allocate_lock
             _thread.start_new_thread(self._run, ())
 
     def listen(self, number: int) -> _thread.LockType:
         """Returns a held lock, which is released when the call with this ID should be polled."""
-        gate = self._new_gate()
+        gate = new_gate()
         gate.acquire()
         self._gates[number] = gate
         # If the relay has stopped, wake the new gate here. There is no race: `_run` clears

@@ -10,6 +10,7 @@ from collections.abc import Generator, Iterable
 from typing import Any, Literal, NoReturn
 
 from . import _arguments, _native
+from ._commits import Commits
 from ._errors import Invalid
 from ._wait import wait
 
@@ -180,14 +181,17 @@ class CommitBase:
 
 
 class Commit(CommitBase):
-    def __init__(self, held: _native.Held, client: object) -> None:
+    def __init__(self, held: _native.Held, client: object, commits: Commits) -> None:
         super().__init__(held, Connection(client, "commit", is_async=False))
+        self._commits = commits
 
     def __enter__(self) -> Any:
         return self._begin()
 
     def __exit__(self, kind: type[BaseException] | None, *details: object) -> None:
         commands = self._writes._close()
-        if kind is None:
-            call = wait(self._held.commit(commands))
+        if kind is not None:
+            return
+        with self._commits.track() as running:
+            call = running.request = wait(self._held.commit(commands))
             wait(judge_commit(call, _run(call, self._connection, is_read=False)))

@@ -155,6 +155,20 @@ def proxy(url):
 
 
 @pytest.fixture
+def failing(server, key):
+    """Commands that fail on the server."""
+    server.set(f"{key}:text", "text")
+    return [("LPUSH", f"{key}:text", 1)]
+
+
+@pytest.fixture
+def spawn():
+    """Starts a task that nobody awaits."""
+    tasks = []
+    return lambda call: tasks.append(asyncio.ensure_future(call))
+
+
+@pytest.fixture
 def faulty_filter():
     """Makes each message of tenure raise an error. Returns the messages."""
     messages = []

@@ -7,10 +7,11 @@ import signal
 import sys
 
 import pytest
+import redis.asyncio
 
 import tenure
 from support import OPTIONS
-from support.waits import until
+from support.waits import eventually, until
 
 TONIGHT = tenure.Period.named("tonight")
 
@@ -61,8 +62,46 @@ async def test_an_async_job_that_stops_at_a_loss_is_no_success(aio, server, key)
 def test_a_job_that_finishes_unaware_of_its_loss_is_a_success(blocking, key):
     with blocking.lock(key, **BRIEF).once(TONIGHT) as run:
         run.ensure_held()
+        assert run.lost(0) is None
+        assert run.lost(0.001) is None
         until(lambda: has_ended(run))
     assert blocking.lock(key).once(TONIGHT).reason == "done"
+
+
+async def test_an_async_job_that_finishes_unaware_of_its_loss_is_a_success(aio, key):
+    run = await aio.lock(key, **BRIEF).once(TONIGHT)
+    async with run.without_cancellation():
+        run.ensure_held()
+        await eventually(lambda: has_ended(run))
+    assert (await aio.lock(key).once(TONIGHT)).reason == "done"
+
+
+def test_a_job_that_waits_for_its_loss_is_no_success(blocking, key):
+    with pytest.raises(tenure.Lost), blocking.lock(key, **BRIEF).once(TONIGHT) as run:
+        run.lost()
+    assert blocking.lock(key).last_run().state != "succeeded"
+
+
+def test_a_job_that_stops_by_the_time_that_it_had_left_is_no_success(blocking, key):
+    with pytest.raises(tenure.Lost), blocking.lock(key, **BRIEF).once(TONIGHT) as run:
+        assert run.valid_for() > 0
+        until(lambda: has_ended(run))
+    assert blocking.lock(key).last_run().state != "succeeded"
+
+
+async def test_a_loss_after_the_end_of_the_work_leaves_its_success(aio, proxy, key):
+    async def resume_after_the_loss():
+        await run.lost()
+        proxy.resume()
+
+    proxy.pause(only_with=b":stalled")
+    async with redis.asyncio.from_url(proxy.url) as r, asyncio.TaskGroup() as group:
+        async with await aio.lock(key, **BRIEF).once(TONIGHT) as run:
+            group.create_task(resume_after_the_loss())
+            reading = asyncio.create_task(run.read(r, "GET", f"{key}:stalled"))
+            await asyncio.sleep(0)
+        await asyncio.gather(reading, return_exceptions=True)
+    assert (await aio.lock(key).once(TONIGHT)).reason == "done"
 
 
 def test_a_job_that_watches_a_lasting_lease_is_a_success(blocking, key):

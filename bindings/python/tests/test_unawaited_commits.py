@@ -1,8 +1,8 @@
 """Commits and fences that the work of an asyncio guard does not await."""
 
 import asyncio
-import contextlib
 import inspect
+import sys
 from unittest import mock
 
 import pytest
@@ -11,90 +11,13 @@ import redis.asyncio
 import tenure
 import tenure.asyncio
 from support import OPTIONS, PATIENCE
+from support.holds import JOBS, before_release, each_hold, in_block, in_job
 from support.waits import eventually
 
 ORDERS = range(5)
-TONIGHT = tenure.Period.named("tonight")
 
 # The value of a commit that the proxy keeps back.
 LATE = b"a late value"
-
-
-async def in_block(client, key, work):
-    async with client.lock(key).acquire() as guard:
-        await work(guard)
-
-
-async def before_release(client, key, work):
-    guard = await client.lock(key).acquire()
-    await work(guard)
-    await guard.release()
-
-
-async def before_downgrade(client, key, work):
-    lock = client.rw_lock(key)
-    guard = await lock.write().acquire()
-    await work(guard)
-    await (await lock.downgrade(guard)).release()
-
-
-async def in_decorator(client, key, work):
-    @client.locked(key)
-    async def locked():
-        await work(tenure.asyncio.current_guard())
-
-    await locked()
-
-
-async def in_multi_lock(client, key, work):
-    async with client.lock_all([key, f"{key}:other"]).acquire() as guard:
-        await work(guard)
-
-
-async def in_term(client, key, work):
-    async with client.election(key).campaign("us") as term:
-        await work(term)
-
-
-async def in_job(client, key, work):
-    async with await client.lock(key).once(TONIGHT) as run:
-        await work(run)
-
-
-async def before_succeed(client, key, work):
-    run = await client.lock(key).once(TONIGHT)
-    await work(run)
-    await run.succeed()
-
-
-async def in_batch(client, key, work):
-    async def serve(guard, _key, orders):
-        await work(guard)
-        return orders
-
-    try:
-        await tenure.asyncio.Batcher(client.lock, serve, wait=PATIENCE).submit(key, "id", 1)
-    except tenure.asyncio.BatchError as error:
-        raise error.__cause__ from None
-
-
-JOBS = [in_job, before_succeed]
-HOLDS = [in_block, before_release, before_downgrade, in_decorator, in_multi_lock, in_term, in_batch]
-each_hold = pytest.mark.parametrize("hold", [*HOLDS, *JOBS])
-
-
-@pytest.fixture
-def failing(server, key):
-    """Commands that fail on the server."""
-    server.set(f"{key}:text", "text")
-    return [("LPUSH", f"{key}:text", 1)]
-
-
-@pytest.fixture
-def spawn():
-    """Starts a task that nobody awaits."""
-    tasks = []
-    return lambda call: tasks.append(asyncio.ensure_future(call))
 
 
 def adding(key, order):
@@ -189,11 +112,10 @@ async def test_a_gather_that_nobody_awaits_fails_the_block(aio, key, failing):
 
 
 @pytest.mark.parametrize("hold", [in_block, before_release])
-async def test_a_commit_that_fails_during_the_release_fails_its_hold(proxy, key, spawn, hold):
+async def test_a_task_that_starts_during_the_release_fails_its_hold(proxy, key, spawn, hold):
     async def store(guard):
-        await guard.lost()
         try:
-            await guard.data.commit(adding(key, 1))
+            await guard.data.commit([("FLUSHALL",)])
         finally:
             proxy.resume()
 
@@ -202,7 +124,7 @@ async def test_a_commit_that_fails_during_the_release_fails_its_hold(proxy, key,
         spawn(store(guard))
 
     async with tenure.asyncio.Client(proxy.url, **OPTIONS) as client:
-        with pytest.raises(tenure.Refused):
+        with pytest.raises((tenure.Invalid, tenure.Refused)):
             await hold(client, key, work)
 
 
@@ -218,18 +140,27 @@ async def test_the_end_waits_for_the_later_commits_of_a_task(aio, server, key, u
     assert server.scard(f"{key}:orders") == len(ORDERS)
 
 
-async def test_a_loop_that_commits_forever_does_not_keep_the_lock(aio, server, key):
-    async def count(guard):
-        with contextlib.suppress(tenure.Lost):
-            while True:
-                await guard.data.commit([("INCR", f"{key}:count")])
+async def test_commits_that_fail_together_take_linear_time(aio, key):
+    # Count the calls of functions, since CPU time depends on the host.
+    async def cost(count):
+        def note(*_):
+            nonlocal steps
+            steps += 1
 
-    with pytest.raises(RuntimeError, match="keep coming"):
-        async with aio.lock(key).acquire() as guard:
-            counting = asyncio.create_task(count(guard))
-            await asyncio.sleep(0)
-    await counting
-    assert server.is_clean(key)
+        steps = 0
+        guard = await aio.lock(key).acquire()
+        await aio.lock(key).force_release()
+        loss = await guard.lost()
+        commits = [guard.data.commit(adding(key, order)) for order in range(count)]
+        sys.setprofile(note)
+        try:
+            errors = await asyncio.gather(*commits, return_exceptions=True)
+        finally:
+            sys.setprofile(None)
+        assert {error.reason for error in errors} == {loss.reason}
+        return steps
+
+    assert await cost(1000) <= 15 * await cost(100)
 
 
 @pytest.mark.parametrize("end", ["reply", "error", "cancellation"])

@@ -1,4 +1,4 @@
-"""Follows a guard's commits, so that its end reports no success for one that nobody has awaited."""
+"""Follows a guard's calls, so that its end reports no success for a commit that nobody awaits."""
 
 import asyncio
 import functools
@@ -7,92 +7,151 @@ from collections.abc import Awaitable, Callable, Coroutine
 from types import FunctionType, MethodType
 from typing import Any, cast
 
+from ._wind_down import GuardedCall, WindDown
+
 type Method = Callable[..., Coroutine[Any, Any, None]]
-
-# How many commits in a row the end of a hold waits for. Without a limit, a forgotten loop that
-# commits until it is refused would keep the lock forever.
-_MAX_ROUNDS = 1_000
-
-# How many iterations of the event loop a commit gets to start, and its failure to arrive. Each
-# task around it, as that of `create_task`, `gather` or `wait_for`, needs one.
-_TURNS = 5
 
 
 class Commits:
-    """The commits and fences of one guard that the program may not have seen to their end."""
+    """The calls and fences of one guard that the program may not have seen to their end."""
 
     def __init__(self) -> None:
         self.unawaited_fences = 0
-        self._unstarted: dict[object, Coroutine[Any, Any, None]] = {}
-        # A future for each running commit, by its name. It is done once that has ended.
-        self._running: dict[object, asyncio.Future[None]] = {}
-        # The names of the commits beside which another one has failed. `gather` raises only the
-        # first failure, which stands for those of its other commits, even of unstarted ones.
-        self._excused: set[object] = set()
-        # For each waiting call of `settle`, the errors of the commits that have failed meanwhile.
-        self._errors: dict[object, list[Exception]] = {}
-        # The tasks in which a commit has failed.
+        self._is_working = True
+        self._wind_down: WindDown | None = None
+        self._running: set[GuardedCall] = set()
+        # The work's commits are numbered from 1, in the order in which they were called.
+        self._last_number = 0
+        self._unstarted: dict[int, Coroutine[Any, Any, None]] = {}
+        # The commits up to this number were called before one failed during the work. `gather`
+        # raises only the first failure, which stands for those of its other commits.
+        self._last_excused = 0
+        # The tasks in which a commit has failed, and the size at which that set is pruned.
         self._failed_tasks: set[asyncio.Task[Any]] = set()
+        self._prune_at = 0
 
     def are_unsettled(self) -> bool:
         """Whether `settle` has anything to wait for or to report."""
+        if self._running or self._wind_down or self.unawaited_fences > 0:
+            return True
         has_unseen_error = any(map(_has_unseen_error, self._failed_tasks))
-        is_unstarted = any(map(_is_unstarted, self._unstarted.values()))
-        return bool(self._running or has_unseen_error or is_unstarted or self.unawaited_fences > 0)
+        return has_unseen_error or any(map(_is_unstarted, self._unstarted.values()))
 
     def track(self, send: Callable[[], Awaitable[None]]) -> Coroutine[Any, Any, None]:
         """Returns a coroutine that runs the commit, and remembers it until it starts."""
-        name = object()
+        number = self._admit_commit()
 
         async def commit() -> None:
-            self._unstarted.pop(name, None)
-            await self._run(name, send())
+            if number is not None:
+                self._unstarted.pop(number, None)
+            await self._run(number, send())
 
-        coroutine = self._unstarted[name] = commit()
+        coroutine = commit()
+        if number is not None:
+            self._unstarted[number] = coroutine
         return coroutine
 
     async def run(self, sending: Awaitable[None]) -> None:
         """Awaits a commit. Its cancellation is no failure, since the program has asked for it."""
-        await self._run(object(), sending)
+        await self._run(self._admit_commit(), sending)
 
-    async def _run(self, name: object, sending: Awaitable[None]) -> None:
-        ended = self._running[name] = asyncio.get_running_loop().create_future()
+    async def read[T](self, reading: Awaitable[T]) -> T:
+        """Awaits a read, which may lead to a commit. Its failure is left to its caller."""
+        if not self._admits(is_commit=False):
+            return await reading
+        call = self._begin(is_commit=False)
+        try:
+            return await reading
+        finally:
+            self._end(call)
+
+    def _admits(self, *, is_commit: bool) -> bool:
+        """Whether a call that begins now is a part of the work."""
+        if self._is_working:
+            return True
+        wind_down = self._wind_down
+        # The loop is `None` in a thread that makes a commit for `run_coroutine_threadsafe`.
+        if wind_down is None or wind_down.loop is not asyncio._get_running_loop():
+            return False
+        return wind_down.admits(is_commit=is_commit)
+
+    def _admit_commit(self) -> int | None:
+        """Returns the number of a commit that begins now, unless it is no part of the work."""
+        if not self._admits(is_commit=True):
+            return None
+        number = self._last_number = self._last_number + 1
+        return number
+
+    async def _run(self, number: int | None, sending: Awaitable[None]) -> None:
+        if number is None:
+            await sending
+            return
+        call = self._begin(is_commit=True)
         try:
             await sending
         except Exception as error:
-            if not self._errors:
-                self._excused.update(self._running, self._unstarted)
-            elif name not in self._excused:
-                for errors in self._errors.values():
-                    errors.append(error)
+            if call.wind_down is None:
+                self._last_excused = self._last_number
+            elif number > self._last_excused and call.wind_down.error is None:
+                call.wind_down.error = error
             self._note_failed_task()
             raise
         finally:
-            del self._running[name]
-            self._excused.discard(name)
-            ended.set_result(None)
+            self._end(call)
+
+    def _begin(self, *, is_commit: bool) -> GuardedCall:
+        call = GuardedCall(is_commit=is_commit)
+        self._running.add(call)
+        if self._wind_down:
+            self._wind_down.add(call)
+        return call
+
+    def _end(self, call: GuardedCall) -> None:
+        self._running.discard(call)
+        if call.wind_down:
+            call.wind_down.note_return(call)
 
     def _note_failed_task(self) -> None:
-        self._failed_tasks = {
-            task for task in self._failed_tasks if not task.done() or _has_unseen_error(task)
-        }
+        # Prune only when the set has doubled, or many failures would take quadratic time.
+        if len(self._failed_tasks) >= self._prune_at:
+            self._failed_tasks = {
+                task for task in self._failed_tasks if not task.done() or _has_unseen_error(task)
+            }
+            self._prune_at = 2 * len(self._failed_tasks)
         if task := asyncio.current_task():
             self._failed_tasks.add(task)
 
-    async def settle(self) -> None:
-        """Waits for the running commits, and for those that their tasks then begin.
+    def close(self) -> None:
+        """Ends the work, so that later calls report only to their callers."""
+        self._is_working = False
 
-        Each ends by its own timeout. Raises the first failure that the program has not seen.
+    def close_soon(self) -> None:
+        """Like `close`, but after the first step of each task that the work has just created.
+
+        The release does not wait for such a task, but `raise_unseen` then finds its failed commit.
         """
-        name = object()
-        errors = self._errors[name] = []
+        if self._is_working:
+            asyncio.get_running_loop().call_soon(self.close)
+
+    async def settle(self) -> None:
+        """Ends the work, and waits for its calls as `WindDown` describes.
+
+        Raises the first failure of a commit that the program has not seen.
+        """
+        self.close()
+        wind_down = self._wind_down
+        if wind_down is None or wind_down.loop is not asyncio.get_running_loop():
+            wind_down = self._wind_down = WindDown(self._running.copy())
         try:
-            have_ended = await self._wait_for_running()
+            await wind_down.wait()
             self.raise_unseen()
-            if errors:
-                raise errors[0]
-            if not have_ended:
-                raise RuntimeError("commits keep coming after the end of the work; await them")
+            if wind_down.error is not None:
+                raise wind_down.error
+            if wind_down.has_cut_off_commit:
+                raise RuntimeError(
+                    "commits keep coming 5 s after the end of the work, so some may be missing; "
+                    "await them in the work, or cancel their task there"
+                )
             if any(map(_is_unstarted, self._unstarted.values())):
                 raise RuntimeError("guard.data.commit() was never awaited, so it stored nothing")
             if self.unawaited_fences > 0:
@@ -100,24 +159,9 @@ class Commits:
                     "guard.fence() was never awaited, so its transaction was not fenced"
                 )
         finally:
-            del self._errors[name]
+            self._wind_down = None
+            self._running.clear()
             self.forget()
-
-    async def _wait_for_running(self) -> bool:
-        """Returns whether the commits have come to an end."""
-        loop = asyncio.get_running_loop()
-        for _ in range(_MAX_ROUNDS):
-            for _ in range(_TURNS):
-                # Another loop may have stopped, and its commits would then never end.
-                ends = list(self._running.values())
-                running = {ended for ended in ends if ended.get_loop() is loop}
-                if running:
-                    break
-                await asyncio.sleep(0)
-            if not running:
-                return True
-            await asyncio.wait(running)
-        return False
 
     def raise_unseen(self) -> None:
         """Raises the error of a task whose commit has failed, if nobody has retrieved it."""
@@ -127,7 +171,8 @@ class Commits:
             raise errors[0]
 
     def forget(self) -> None:
-        """Forgets what is left to report, and with it all references to the guard."""
+        """Ends the work, and forgets what is left to report, with all references to the guard."""
+        self.close()
         self._unstarted.clear()
         self._failed_tasks.clear()
         self.unawaited_fences = 0

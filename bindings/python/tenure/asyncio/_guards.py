@@ -25,6 +25,12 @@ class Data:
 
     It uses the lock's login, but not the client's prefix. Arguments are text, bytes or numbers.
     A request and a reply may each have 32 MiB. A call ends after the TTL, or 5 s if that is longer.
+
+    Await each call in the work. If successful work has left calls to other tasks, the release waits
+    for the commits that are running, and raises the error of one that fails. For up to 5 s, it also
+    waits for running reads, and for each call that directly follows an awaited one. It raises
+    `RuntimeError` if it must then cut off such a chain that commits. It does not wait for any other
+    later call, such as a timer's, or that of a task which has not started.
     """
 
     __module__ = "tenure.asyncio"
@@ -55,7 +61,7 @@ class Data:
         codec = self._guard._codec
         decodes = codec.decodes(decode)
         call = self._guard._held.read_data(codec.command(command))
-        reply = await self._guard._to_the_end(wait(call))
+        reply = await self._guard._read(wait(call))
         return codec.decoded(reply) if decodes else reply
 
     async def read_all(
@@ -75,7 +81,7 @@ class Data:
         codec = self._guard._codec
         decodes = codec.decodes(decode)
         call = self._guard._held.read_all_data(codec.reads(commands))
-        replies = await self._guard._to_the_end(wait(call))
+        replies = await self._guard._read(wait(call))
         return [codec.decoded(reply) for reply in replies] if decodes else replies
 
     @tracked
@@ -86,8 +92,7 @@ class Data:
         also after a cancellation, all further calls raise `tenure.Unavailable`:
         release the lock, acquire it again, and read what is stored.
 
-        The end of the hold waits for a commit that another task has begun, and raises its error.
-        It raises `RuntimeError` for a commit that was neither awaited nor cancelled.
+        The end of the hold raises `RuntimeError` for a commit that nobody has awaited or cancelled.
 
         Raises:
             Refused: The lease has ended, and nothing was written.
@@ -159,7 +164,7 @@ class _Block(_base.Hold, _native.AsyncBlock):
             Invalid: The command, its key, the client or this kind of lock cannot be guarded.
             Unavailable: The server has not answered, or is no longer the primary.
         """
-        return await self._to_the_end(_data.read(self._held, redis, command))
+        return await self._read(_data.read(self._held, redis, command))
 
     def commit(self, redis: object, /) -> AbstractAsyncContextManager[Any, None]:
         """Collects writes as a pipeline does, and runs them at the end of an ``async with`` block.
@@ -213,6 +218,9 @@ class _Block(_base.Hold, _native.AsyncBlock):
             await self._to_the_end(rest())
 
         return fence()
+
+    def _read[T](self, call: Awaitable[T]) -> Awaitable[T]:
+        return self._commits.read(self._to_the_end(call))
 
     async def _to_the_end[T](self, call: Awaitable[T]) -> T:
         """Awaits a guarded call, and postpones the cancellation that a loss would cause.
@@ -275,13 +283,15 @@ class _Block(_base.Hold, _native.AsyncBlock):
             return
         await self._await_commits()
         await self._end_hold(error)
-        # A task that the block has left behind may have begun its commit during the release.
+        # A task that the block has just created may have begun its commit during the release.
         self._commits.raise_unseen()
 
     async def _await_commits(self) -> None:
-        """Waits for the commits that have begun. After a failure, ends the hold, and raises it."""
+        """Waits for the work's calls. If a commit fails, ends the hold, and raises its error."""
         if not self._commits.are_unsettled():
+            self._commits.close_soon()
             return
+        self._note_end_of_work()
         try:
             await self._commits.settle()
         except (Exception, asyncio.CancelledError) as error:
@@ -310,7 +320,8 @@ class _Releasable(_Block):
     async def release(self) -> None:
         """Releases the lock.
 
-        It first waits for the commits that have begun. If one fails, it releases, and raises that.
+        It first waits for running calls, as `Data` describes. If a commit fails, it releases, and
+        raises that error.
 
         A further call waits up to 2 s for a release that is not confirmed yet. It succeeds once
         that is confirmed, or the TTL has passed.
@@ -345,9 +356,9 @@ class SetGuard(_Releasable, _base.SetHold):
 class Run(_Block, _base.RunHold):
     """A job that this client must run.
 
-    ``async with`` records its result as for a `tenure.Run`. The methods that record a result raise
-    `tenure.Lost` if the lock was lost, and `tenure.Unavailable` if it is unknown whether the
-    result was recorded.
+    ``async with`` records its result as for a `tenure.Run`, except that any wait for `lost` counts
+    as being told of a loss. The methods that record a result raise `tenure.Lost` if the lock was
+    lost, and `tenure.Unavailable` if it is unknown whether the result was recorded.
     """
 
     __module__ = "tenure.asyncio"
@@ -355,7 +366,7 @@ class Run(_Block, _base.RunHold):
     async def succeed(self) -> None:
         """Records that the job is done for this period, and releases the lock.
 
-        It first waits for the commits that have begun. If one fails, so does the job.
+        It first waits for running calls, as `Data` describes. If a commit fails, so does the job.
         """
         await self._await_commits()
         if call := self._held.release() or self._held.await_release():

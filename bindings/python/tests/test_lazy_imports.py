@@ -1,0 +1,33 @@
+"""Python's mode in which every import at the top of a module waits for the name's first use."""
+
+import pytest
+
+import tenure
+import tenure.asyncio
+from support import OPTIONS
+from support.programs import script_of
+
+
+def run_lazily(programs, function, *args):
+    return programs.python("-X", "lazy_imports=all", "-c", script_of(function, args)).finish()
+
+
+def ask_in_a_thread(url, key):
+    try:
+        tenure.Client(url, **OPTIONS).lock(key).acquire(wait=0)
+    except Exception as error:
+        print(type(error).__name__)
+
+
+async def ask_in_a_task(url, key):
+    try:
+        await tenure.asyncio.Client(url, **OPTIONS).lock(key).acquire(wait=0)
+    except Exception as error:
+        print(type(error).__name__)
+
+
+@pytest.mark.parametrize("ask", [ask_in_a_thread, ask_in_a_task])
+def test_the_first_error_has_its_own_class(programs, url, rival, key, ask):
+    with rival.lock(key).acquire():
+        assert run_lazily(programs, ask, url, key) == ["Busy"]
+    assert run_lazily(programs, ask, "no address", key) == ["Invalid"]
