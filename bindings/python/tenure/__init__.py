@@ -9,8 +9,7 @@ This is the API for threads and greenlets; `tenure.asyncio` has the same for asy
 Events go to the logger ``tenure``, and metrics to the hook of `report_metrics`.
 """
 
-import importlib
-
+from . import _eager
 from ._arguments import Key, Options, Seconds
 from ._client import Client, current_guard
 from ._credentials import Credentials
@@ -25,12 +24,6 @@ from ._scheduled_job import ScheduledJob
 from ._task_key import TaskKey
 
 __version__ = VERSION
-
-# With lazy imports, load these modules now for what they register: the exception classes, which
-# the engine raises before any Python code names one, and the log's exit hook, which must run after
-# those of the program.
-importlib.import_module("._errors", __name__)
-importlib.import_module("._log", __name__)
 
 __all__ = [
     "FENCE_TABLE",
@@ -72,3 +65,5 @@ __all__ = [
     "flush_metrics",
     "report_metrics",
 ]
+
+_eager.resolve_imports()

@@ -1,5 +1,7 @@
 """Python's mode in which every import at the top of a module waits for the name's first use."""
 
+import sys
+
 import pytest
 
 import tenure
@@ -31,3 +33,20 @@ def test_the_first_error_has_its_own_class(programs, url, rival, key, ask):
     with rival.lock(key).acquire():
         assert run_lazily(programs, ask, url, key) == ["Busy"]
     assert run_lazily(programs, ask, "no address", key) == ["Invalid"]
+
+
+def test_a_finalizer_can_make_the_first_call(programs, url, server, key):
+    def program(url, key):
+        class Late:
+            def __init__(self, lock):
+                self.lock = lock
+                self.output = sys.stdout
+
+            def __del__(self):
+                with self.lock.acquire():
+                    self.output.write("held\n")
+
+        sys.modules["__main__"].late = Late(tenure.Client(url, **OPTIONS).lock(key))
+
+    assert run_lazily(programs, program, url, key) == ["held"]
+    assert server.is_clean(key)

@@ -2,6 +2,9 @@
 
 import asyncio
 import contextlib
+import logging
+import os
+import sys
 
 import pytest
 import redis.asyncio
@@ -259,3 +262,24 @@ async def test_two_releases_share_one_wait(aio, key, failing):
     commit = asyncio.create_task(guard.data.commit(failing))
     outcomes = await asyncio.gather(guard.release(), guard.release(), return_exceptions=True)
     assert outcomes == [commit.exception()] * 2
+
+
+@pytest.mark.parametrize("is_reading", [False, True])
+def test_a_forked_child_exits_through_the_block(programs, url, key, is_reading):
+    async def program(url, key, is_reading):
+        logging.disable()
+        try:
+            async with tenure.asyncio.Client(url, **OPTIONS).lock(key).acquire() as guard:
+                if is_reading:
+                    reading = asyncio.create_task(guard.data.read("GET", f"{key}:stock"))
+                    await asyncio.sleep(0)
+                if (child := os.fork()) == 0:
+                    sys.exit()
+                os.waitpid(child, 0)
+        except BaseException as error:
+            print(type(error).__name__)
+            os._exit(0)
+        if is_reading:
+            await reading
+
+    assert programs.run(program, url, key, is_reading) == ["SystemExit"]

@@ -8,6 +8,7 @@ A loss of the lease cancels the block, which then raises `tenure.Lost`. A cancel
 the queue, and a release goes on even if its task is cancelled.
 """
 
+from .. import _eager
 from ._batcher import Batcher, BatchError
 from ._client import Client, current_guard
 from ._guards import Acquiring, Data, Guard, Run, SetGuard
@@ -31,3 +32,5 @@ __all__ = [
     "SetGuard",
     "current_guard",
 ]
+
+_eager.resolve_imports()

@@ -30,8 +30,23 @@ class Commits:
         self._failed_tasks: set[asyncio.Task[Any]] = set()
         self._prune_at = 0
 
-    def are_unsettled(self) -> bool:
-        """Whether `settle` has anything to wait for or to report."""
+    def end_work(self) -> bool:
+        """Notes that the work has succeeded. Returns whether `settle` must follow."""
+        loop = asyncio._get_running_loop()
+        # A forked child has no loop, and the calls are its parent's.
+        if loop is None:
+            self.forget()
+            return False
+        if self._are_unsettled():
+            self._close()
+            return True
+        # A task that the work has just created takes its first step during the release. Count its
+        # commit, so that `raise_unseen` can report the refusal.
+        if self._is_working:
+            loop.call_soon(self._close)
+        return False
+
+    def _are_unsettled(self) -> bool:
         if self._running or self._wind_down or self.unawaited_fences > 0:
             return True
         has_unseen_error = any(map(_has_unseen_error, self._failed_tasks))
@@ -121,24 +136,15 @@ class Commits:
         if task := asyncio.current_task():
             self._failed_tasks.add(task)
 
-    def close(self) -> None:
-        """Ends the work, so that later calls report only to their callers."""
+    def _close(self) -> None:
+        """Lets later calls report only to their callers, unless they continue a chain."""
         self._is_working = False
 
-    def close_soon(self) -> None:
-        """Like `close`, but after the first step of each task that the work has just created.
-
-        The release does not wait for such a task, but `raise_unseen` then finds its failed commit.
-        """
-        if self._is_working:
-            asyncio.get_running_loop().call_soon(self.close)
-
     async def settle(self) -> None:
-        """Ends the work, and waits for its calls as `WindDown` describes.
+        """Waits for the work's calls, as `WindDown` describes.
 
         Raises the first failure of a commit that the program has not seen.
         """
-        self.close()
         wind_down = self._wind_down
         if wind_down is None or wind_down.loop is not asyncio.get_running_loop():
             wind_down = self._wind_down = WindDown(self._running.copy())
@@ -172,7 +178,7 @@ class Commits:
 
     def forget(self) -> None:
         """Ends the work, and forgets what is left to report, with all references to the guard."""
-        self.close()
+        self._close()
         self._unstarted.clear()
         self._failed_tasks.clear()
         self.unawaited_fences = 0

@@ -288,8 +288,7 @@ class _Block(_base.Hold, _native.AsyncBlock):
 
     async def _await_commits(self) -> None:
         """Waits for the work's calls. If a commit fails, ends the hold, and raises its error."""
-        if not self._commits.are_unsettled():
-            self._commits.close_soon()
+        if not self._commits.end_work():
             return
         self._note_end_of_work()
         try:
