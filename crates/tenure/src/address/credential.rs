@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::{Credentials, Login, Secret, file::NamedFile, password};
+use crate::phrase::Phrase;
 
 /// A user name or password: either its value, or the file to read it from.
 pub(super) enum Credential {
@@ -32,7 +33,7 @@ impl Credential {
 pub(super) fn login(
     user: Option<Credential>,
     password: Credential,
-    warnings: &mut Vec<String>,
+    warnings: &mut Vec<Phrase>,
 ) -> Result<Login, String> {
     if let Credential::InFile(file) = &password {
         warnings.extend(file.warning());

@@ -12,13 +12,16 @@ use super::{
     extent::Extent,
     pipes::{self, Pipes},
 };
-use crate::platform;
+use crate::{
+    phrase::{Phrase, phrase, verbatim},
+    platform,
+};
 
 /// A file that an address names. Somebody may replace it while the client runs.
 pub(super) struct NamedFile {
     /// How messages name the file: its purpose, such as "the password file", and its path as it was
     /// given.
-    name: String,
+    name: Phrase,
     content: Content,
     /// Whether every user of the host can read it.
     is_public: bool,
@@ -40,7 +43,9 @@ impl NamedFile {
         extent: Extent,
         pipes: &Pipes,
     ) -> Result<Self, String> {
-        let name = format!("{what} {}", Shown::quoted(path));
+        let shown = Shown::quoted(path);
+        let name = phrase!("file", "the file {path}", path = verbatim(shown));
+        let name = name.in_english(format!("{what} {shown}"));
         let unread = |error| format!("{name} cannot be read: {error}");
         let path = path::absolute(path).map_err(unread)?;
         // Check the cache first: the writer of a named pipe may have removed the pipe since it was
@@ -62,7 +67,8 @@ impl NamedFile {
     /// Wraps bytes that the program has given instead of a file.
     #[cfg(feature = "tls")]
     pub(super) fn in_memory(what: &str, bytes: &[u8]) -> Self {
-        let name = format!("{what} in the TLS options");
+        let name = phrase!("tls_option", "a TLS option");
+        let name = name.in_english(format!("{what} in the TLS options"));
         Self { name, content: Content::Kept(bytes.to_vec()), is_public: false }
     }
 
@@ -83,15 +89,20 @@ impl NamedFile {
     }
 
     /// What the file is for, and its path.
-    pub(super) fn name(&self) -> &str {
+    pub(super) const fn name(&self) -> &Phrase {
         &self.name
     }
 
     /// A warning if every user of the host can read the secret in the file.
-    pub(super) fn warning(&self) -> Option<String> {
+    pub(super) fn warning(&self) -> Option<Phrase> {
         let name = &self.name;
-        self.is_public
-            .then(|| format!("every user of this host can read {name}; run `chmod o-r` on it"))
+        self.is_public.then(|| {
+            phrase!(
+                "public_file",
+                "every user of this host can read {name}; run `chmod o-r` on it",
+                name
+            )
+        })
     }
 }
 

@@ -40,7 +40,7 @@ pub use self::tls::TlsOptions;
 pub(crate) use self::tls::{Tls, Trust, without_resumption};
 pub(crate) use self::topology::{Origin, Sentinels, Source, Topology};
 use self::{dialect::QUOTES, password::Secret, pipes::Pipes, server::Hosts};
-use crate::error::ConfigError;
+use crate::{error::ConfigError, phrase::Phrase};
 
 /// One address.
 #[derive(Clone)]
@@ -100,7 +100,7 @@ pub(crate) struct ServerAddress {
     #[cfg(feature = "tls")]
     pub(crate) tls: Option<Arc<Tls>>,
     /// Warnings if the address works but is not safe.
-    pub(crate) warnings: Vec<String>,
+    pub(crate) warnings: Vec<Phrase>,
 }
 
 /// The values of `max_guarded_calls`. Go needs at least one read and one commit, and the most fill a
@@ -386,8 +386,9 @@ impl Address {
     }
 
     /// Warnings for people about settings that are accepted, but may be unsafe or a mistake.
-    pub(crate) fn warnings(&self) -> &[String] {
-        if let Self::Server(server) = self { &server.warnings } else { &[] }
+    pub(crate) fn warnings(&self) -> Vec<String> {
+        let Self::Server(server) = self else { return Vec::new() };
+        server.warnings.iter().map(Phrase::to_string).collect()
     }
 
     /// Whether the server gets its credentials from this source.

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use super::file::NamedFile;
+use crate::phrase::{Phrase, phrase};
 
 /// A password: never shown.
 #[derive(Clone, PartialEq, Eq)]
@@ -105,13 +106,15 @@ pub(super) fn of_file(file: &NamedFile) -> Result<Secret, String> {
 
 /// Returns a warning if white space surrounds the password in a file. The space may be intended, so
 /// it is not trimmed.
-pub(super) fn warning_of_space(file: &NamedFile) -> Option<String> {
+pub(super) fn warning_of_space(file: &NamedFile) -> Option<Phrase> {
     let Secret(password) = of_file(file).ok()?;
     let name = file.name();
     (password.trim() != password).then(|| {
-        format!(
+        phrase!(
+            "space_in_password",
             "the first line of {name} begins or ends with white space, which counts as a part of \
-             the password; remove it if the server rejects the password"
+             the password; remove it if the server rejects the password",
+            name
         )
     })
 }

@@ -14,6 +14,7 @@ use super::{
     file::NamedFile,
     settings::{ENCODE, OF_SENTINELS, Settings, names_file, needs_tls, pairs},
 };
+use crate::phrase::{Phrase, phrase};
 
 /// What the hosts in an address are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -176,7 +177,7 @@ fn login_of(
     text: &str,
     settings: &Settings<'_>,
     common: &ServerSettings,
-    warnings: &mut Vec<String>,
+    warnings: &mut Vec<Phrase>,
 ) -> Result<Option<Login>, String> {
     let (user, password) = text.split_once(':').map_or((text, None), |(u, p)| (u, Some(p)));
     let user = one_of("username", Some(user).filter(|user| !user.is_empty()), settings)?;
@@ -198,7 +199,7 @@ fn login_of(
     let file = match (password_file, password.as_deref()) {
         (Some(path), None | Some("")) => Some(decode(path)?),
         (Some(path), Some(_)) => {
-            warnings.push(UNUSED_PASSWORD.into());
+            warnings.push(unused_password());
             Some(decode(path)?)
         }
         (None, Some(_)) => None,
@@ -251,7 +252,7 @@ fn topology(
     hosts: Hosts,
     settings: &Settings<'_>,
     common: &ServerSettings,
-    warnings: &mut Vec<String>,
+    warnings: &mut Vec<Phrase>,
 ) -> Result<(HostPort, Topology), String> {
     let default_port = if hosts == Hosts::Sentinels { SENTINEL_PORT } else { DEFAULT_PORT };
     let (first, others) = match authority.split_once(',') {
@@ -285,7 +286,7 @@ fn topology(
 fn login_of_sentinels(
     settings: &Settings<'_>,
     common: &ServerSettings,
-    warnings: &mut Vec<String>,
+    warnings: &mut Vec<Phrase>,
 ) -> Result<Option<Login>, String> {
     let user = settings.get("sentinel_username").map(decode).transpose()?;
     let path = settings.get("sentinel_password_file");
@@ -374,8 +375,13 @@ fn database(text: &str) -> Result<u32, String> {
     }
 }
 
-const UNUSED_PASSWORD: &str =
-    "an address has `password_file`, so the password in the address is not used: remove that one";
+fn unused_password() -> Phrase {
+    phrase!(
+        "unused_password",
+        "an address has `password_file`, so the password in the address is not used: remove that \
+         one"
+    )
+}
 
 const NO_PASSWORD: &str = "a user without a password; write `:password@` for a password alone, \
                            `user:password@` for both, or add `?password_file=/path`";

@@ -204,7 +204,7 @@ impl ClientBuilder {
     /// addresses.
     pub fn connect(self) -> Result<Client, ConfigError> {
         let addresses = self.parse()?;
-        let warnings: Vec<String> = addresses.iter().flat_map(Address::warnings).cloned().collect();
+        let warnings: Vec<String> = addresses.iter().flat_map(Address::warnings).collect();
         let table = address::first_table(&addresses);
         let engine = subscriber::with(self.subscriber.as_ref(), || {
             warnings.iter().for_each(|warning| event::unwise_address(warning));

@@ -8,11 +8,12 @@ use tenure_core::topology::{HostPort, Monitored};
 use super::Setup;
 use crate::{
     error::{NodeError, NodeErrorKind},
+    phrase::{Phrase, phrase},
     report::{Confirmers, Level, NodeReport},
 };
 
 /// A fact, or the reason why it is not known.
-pub(super) type Known<T> = Result<T, String>;
+pub(super) type Known<T> = Result<T, Phrase>;
 
 /// Everything that was found out about a setup.
 #[derive(Debug)]
@@ -21,7 +22,7 @@ pub(crate) struct Facts {
     /// The address's `replicas=N`; `None` if clients count the replicas themselves.
     pub(super) fixed_replicas: Option<u64>,
     /// The warnings about the addresses, each with the name of its address.
-    pub(super) warnings: Vec<(String, String)>,
+    pub(super) warnings: Vec<(String, Phrase)>,
     pub(super) servers: Vec<ServerFacts>,
     pub(super) sentinels: Vec<SentinelFacts>,
     /// The name under which sentinels know the primary.
@@ -172,10 +173,14 @@ impl Product {
 
     /// Returns the startup options that make this product's scripts atomic, as a phrase for
     /// messages.
-    pub(super) const fn atomic_options(self) -> &'static str {
+    pub(super) fn atomic_options(self) -> Phrase {
         match self {
-            Self::Dragonfly => "without disable-atomicity in --default_lua_flags",
-            Self::Garnet => "with --lua-transaction-mode, which is off by default",
+            Self::Dragonfly => {
+                phrase!("dragonfly_options", "without disable-atomicity in --default_lua_flags")
+            }
+            Self::Garnet => {
+                phrase!("garnet_options", "with --lua-transaction-mode, which is off by default")
+            }
         }
     }
 }
@@ -240,11 +245,11 @@ pub(super) struct SentinelFacts {
 #[derive(Clone, Debug)]
 pub(super) enum SentinelView {
     /// The sentinel accepted no connection, for this reason.
-    Silent(String),
+    Silent(Phrase),
     /// The sentinel knows no primary under the address's `master_name`.
     Unaware,
     /// The sentinel did not say how it monitors the primary, for this reason.
-    Hidden(String),
+    Hidden(Phrase),
     Monitors(Monitoring),
 }
 
@@ -328,7 +333,10 @@ impl ServerFacts {
             is_declared_durable: false,
             readings: None,
             shard: None,
-            known_replicas: Err("a server shows only the replicas that are connected".into()),
+            known_replicas: Err(phrase!(
+                "shows_only_connected",
+                "a server shows only the replicas that are connected"
+            )),
             replicas: Vec::new(),
         }
     }
@@ -387,22 +395,22 @@ impl From<NodeReport> for Trial {
 
 impl Readings {
     /// The readings of a server that accepted no connection.
-    pub(super) fn hidden(reason: &str) -> Self {
+    pub(super) fn hidden(reason: &Phrase) -> Self {
         Self {
             is_connected: false,
-            version: Err(reason.into()),
-            memory: Err(reason.into()),
-            persistence: Err(reason.into()),
-            replicas: Err(reason.into()),
-            min_replicas: Err(reason.into()),
-            is_writable_replica: Err(reason.into()),
-            is_linked: Err(reason.into()),
+            version: Err(reason.clone()),
+            memory: Err(reason.clone()),
+            persistence: Err(reason.clone()),
+            replicas: Err(reason.clone()),
+            min_replicas: Err(reason.clone()),
+            is_writable_replica: Err(reason.clone()),
+            is_linked: Err(reason.clone()),
             has_no_priority: false,
-            node_timeout: Err(reason.into()),
-            migration_barrier: Err(reason.into()),
-            clock: Err(reason.into()),
+            node_timeout: Err(reason.clone()),
+            migration_barrier: Err(reason.clone()),
+            clock: Err(reason.clone()),
             certificates: Vec::new(),
-            fences: Err(reason.into()),
+            fences: Err(reason.clone()),
             config: Config::Offered,
             lacks_config_file: false,
             atomicity: None,

@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use crate::phrase::{Phrase, phrase};
+
 /// A threat to a setup's guarantee, or a check that could not be made.
 ///
 /// ```
@@ -25,6 +27,10 @@ pub struct Finding {
     pub meaning: String,
     /// What to do, for people.
     pub remedy: String,
+    /// The parts of `meaning`, for a translation.
+    pub meaning_phrase: Phrase,
+    /// The parts of `remedy`, for a translation.
+    pub remedy_phrase: Phrase,
     /// The values on which the finding is based, each with its name.
     pub figures: Vec<(&'static str, Figure)>,
 }
@@ -76,35 +82,35 @@ impl Finding {
         self.figures.iter().find(|(given, _)| *given == name).map(|(_, figure)| figure)
     }
 
-    pub(super) fn warning(
-        id: &'static str,
-        meaning: impl Into<String>,
-        remedy: impl Into<String>,
-    ) -> Self {
+    pub(super) fn warning(id: &'static str, meaning: Phrase, remedy: Phrase) -> Self {
         Self {
             id,
             severity: Severity::Warning,
             server: None,
-            meaning: meaning.into(),
-            remedy: remedy.into(),
+            meaning: meaning.to_string(),
+            remedy: remedy.to_string(),
+            meaning_phrase: meaning,
+            remedy_phrase: remedy,
             figures: Vec::new(),
         }
     }
 
-    pub(super) fn critical(
-        id: &'static str,
-        meaning: impl Into<String>,
-        remedy: impl Into<String>,
-    ) -> Self {
+    pub(super) fn critical(id: &'static str, meaning: Phrase, remedy: Phrase) -> Self {
         Self { severity: Severity::Critical, ..Self::warning(id, meaning, remedy) }
     }
 
     /// Creates the finding for a check that could not be made. `question` is what stays unknown,
     /// such as "whether it evicts keys".
-    pub(super) fn unknown(id: &'static str, question: &str, reason: &str, remedy: &str) -> Self {
-        let meaning = format!("it is not known {question}, because {reason}");
+    pub(super) fn unknown(
+        id: &'static str,
+        question: Phrase,
+        reason: &Phrase,
+        remedy: Phrase,
+    ) -> Self {
+        let meaning =
+            phrase!("not_known", "it is not known {question}, because {reason}", question, reason);
         let unknown = Self { severity: Severity::Unknown, ..Self::warning(id, meaning, remedy) };
-        unknown.text("reason", reason)
+        unknown.text("reason", reason.as_str())
     }
 
     pub(super) fn at(self, server: &str) -> Self {

@@ -13,6 +13,7 @@ use crate::{
     engine::ProtocolKind,
     error::NodeError,
     node::{Backend, NodeAccess, OpenedNode, PlainConnection},
+    phrase::{Phrase, phrase},
     report::Confirmers,
     runtime::task,
 };
@@ -72,7 +73,7 @@ async fn of_node(OpenedNode { node, backend }: OpenedNode, protocol: ProtocolKin
     for server in &mut servers {
         server.is_declared_durable = address.durable;
     }
-    let named = |warning: &String| (address.to_string(), warning.clone());
+    let named = |warning: &Phrase| (address.to_string(), warning.clone());
     let warnings = address.warnings.iter().map(named).collect();
     Facts {
         setup,
@@ -108,7 +109,8 @@ async fn of_primary(
         Setup::Sentinel => {
             let views = supporters(sentinels, &server.name);
             let count = views.iter().map(|view| view.replica_count).max();
-            server.known_replicas = count.ok_or_else(|| "no sentinel shows its view".into());
+            server.known_replicas =
+                count.ok_or_else(|| phrase!("no_sentinel_shows", "no sentinel shows its view"));
             let monitored = members::monitored_replicas(&views);
             let replicas = if monitored.len() < connected.len() { connected } else { monitored };
             server.replicas = members::replicas(backend, replicas).await;
@@ -123,7 +125,7 @@ async fn of_primary(
 
 fn of_silent_primary(error: NodeError) -> ServerFacts {
     let mut server = ServerFacts::named(error.node());
-    server.readings = Some(Readings::hidden(&error.with_causes()));
+    server.readings = Some(Readings::hidden(&Phrase::from(&error)));
     // Record the connection error as a failed trial. A real trial that reaches this server replaces
     // it.
     server.trial =

@@ -11,6 +11,7 @@ use super::{
 use crate::{
     error::NodeError,
     node::{Backend, PlainConnection},
+    phrase::{Phrase, phrase},
     runtime::task,
 };
 
@@ -23,7 +24,7 @@ pub(super) async fn sentinels(backend: &Rc<dyn Backend>, master_name: &str) -> V
         },
         Err(error) => SentinelFacts {
             name: error.node().to_owned(),
-            view: SentinelView::Silent(error.with_causes()),
+            view: SentinelView::Silent(Phrase::from(&error)),
         },
     };
     let mut all = task::all(Rc::clone(backend).sentinels().await.into_iter().map(&ask)).await;
@@ -76,7 +77,7 @@ pub(super) async fn cluster_replicas(
         let facts = asked.unwrap_or_else(|| ReplicaFacts {
             name: listed.id,
             refuses_promotion: false,
-            readings: Err("its cluster knows no address for it".into()),
+            readings: Err(phrase!("no_address_in_cluster", "its cluster knows no address for it")),
         });
         ReplicaFacts { refuses_promotion: listed.refuses_promotion, ..facts }
     };
@@ -96,7 +97,7 @@ pub(super) async fn replicas(
         Err(error) => ReplicaFacts {
             name: error.node().to_owned(),
             refuses_promotion: false,
-            readings: Err(error.with_causes()),
+            readings: Err(Phrase::from(&error)),
         },
     };
     task::all(Rc::clone(backend).replicas_at(addresses).await.into_iter().map(ask)).await

@@ -20,6 +20,7 @@
 
 mod crash;
 mod facts;
+mod failure;
 mod finding;
 mod gather;
 mod guarantee;
@@ -44,3 +45,4 @@ pub(crate) use self::{
     rules::judge,
     trial_key::trial_keys,
 };
+pub use crate::phrase::{Part, Phrase};

@@ -12,12 +12,13 @@ use super::{
         Atomicity, Certificate, ClockOffset, ClusterReplica, Config, Fences, Known, Monitoring,
         Persistence, Product, Readings, SentinelView, Shard,
     },
-    replies::{self, Info, UNEXPECTED, elements, lines, member, parsed, text},
+    replies::{self, Info, elements, lines, member, parsed, text, unexpected},
 };
 use crate::{
     clock,
     error::{NodeError, NodeErrorKind},
     node::{Pipeline, PlainConnection},
+    phrase::{Phrase, phrase, verbatim},
 };
 
 pub(super) struct Questions {
@@ -71,7 +72,7 @@ impl Questions {
     async fn monitoring(&mut self, master_name: &str, address: &Answer) -> Known<Monitoring> {
         let reply = self.ask(&["SENTINEL", "MASTER", master_name]).await?;
         let number = |name| parsed::<u64>(&member(&reply, name)?);
-        let primary = Opinion::read(&reply, address).ok_or(UNEXPECTED)?.primary;
+        let primary = Opinion::read(&reply, address).ok_or_else(unexpected)?.primary;
         let monitored = Monitored::read(&reply).filter(|it| it.address == primary);
         Ok(Monitoring {
             primary,
@@ -193,18 +194,18 @@ impl Questions {
         let sent_us = clock::node_time().wall_us;
         let reply = self.ask(&["TIME"]).await?;
         let answered_us = clock::node_time().wall_us;
-        let [seconds, micros] = elements(&reply) else { return Err(UNEXPECTED.into()) };
+        let [seconds, micros] = elements(&reply) else { return Err(unexpected()) };
         let seconds: i64 = parsed(&text(seconds)?)?;
         let micros: i64 = parsed(&text(micros)?)?;
         // The proxy Envoy answers `TIME` itself, with all microseconds since 1970 in this field.
         // Its clock says nothing about the server's.
         if micros >= 1_000_000 {
-            return Err("a proxy answers TIME in its place".into());
+            return Err(phrase!("proxy_answers_time", "a proxy answers TIME in its place"));
         }
         let server_us = i128::from(seconds) * 1_000_000 + i128::from(micros);
         let offset_us = server_us - i128::from(sent_us.midpoint(answered_us));
         Ok(ClockOffset {
-            ms: i64::try_from(offset_us / 1_000).map_err(|_| UNEXPECTED)?,
+            ms: i64::try_from(offset_us / 1_000).map_err(|_| unexpected())?,
             error_ms: answered_us.abs_diff(sent_us).div_ceil(2_000),
         })
     }
@@ -215,7 +216,7 @@ impl Questions {
         let mut sample = KeySample::default();
         for _ in 0..SAMPLE_PAGES {
             let reply = self.ask(&["SCAN", &cursor, "COUNT", &PAGE_KEYS.to_string()]).await?;
-            let [next, keys] = elements(&reply) else { return Err(UNEXPECTED.into()) };
+            let [next, keys] = elements(&reply) else { return Err(unexpected()) };
             elements(keys).iter().for_each(|key| sample.add(key));
             cursor = text(next)?;
             if cursor == "0" {
@@ -251,7 +252,7 @@ impl Questions {
             let ends = tls.expiries(self.plain.certificates()).into_iter();
             let certificates = ends.map(|(owner, end)| Certificate {
                 owner,
-                time_left: end.map(|end| end.saturating_sub(now)).map_err(str::to_owned),
+                time_left: end.map(|end| end.saturating_sub(now)),
             });
             return certificates.collect();
         }
@@ -301,22 +302,34 @@ impl KeySample {
 
     /// Estimates the fence keys of a server that has this many keys.
     fn scaled_to(&self, all: u64) -> Known<Fences> {
-        let scaled = |part: u64| part.saturating_mul(all).checked_div(self.keys).ok_or(UNEXPECTED);
+        let scaled =
+            |part: u64| part.saturating_mul(all).checked_div(self.keys).ok_or_else(unexpected);
         Ok(Fences { keys: scaled(self.fences.keys)?, bytes: scaled(self.fences.bytes)? })
     }
 }
 
 /// Describes why a command failed, as a phrase for findings.
-fn reason(command: &str, error: &NodeError) -> String {
+fn reason(command: &str, error: &NodeError) -> Phrase {
+    let command = verbatim(command);
     match error.kind() {
-        NodeErrorKind::NoPermission => format!("this user may not run {command}"),
-        NodeErrorKind::UnknownCommand => format!("the server does not offer {command}"),
-        _ if is_silence(error) => format!("the server did not answer {command}"),
-        _ => {
-            let error_text =
-                error.source().map(|error_text| format!(" ({error_text})")).unwrap_or_default();
-            format!("the server refuses {command}{error_text}")
+        NodeErrorKind::NoPermission => {
+            phrase!("may_not_run", "this user may not run {command}", command)
         }
+        NodeErrorKind::UnknownCommand => {
+            phrase!("not_offered", "the server does not offer {command}", command)
+        }
+        _ if is_silence(error) => {
+            phrase!("not_answered", "the server did not answer {command}", command)
+        }
+        _ => match error.source().map(Phrase::quoting) {
+            Some(reply) => phrase!(
+                "refused_with_reply",
+                "the server refuses {command} ({reply})",
+                command,
+                reply
+            ),
+            None => phrase!("refused", "the server refuses {command}", command),
+        },
     }
 }
 

@@ -5,12 +5,15 @@ use std::str::FromStr;
 use tenure_core::{Shown, script::Answer, topology::HostPort};
 
 use super::facts::{ClusterReplica, Known, Memory, Shard};
-use crate::node::info_field;
+use crate::{
+    node::info_field,
+    phrase::{Phrase, phrase, verbatim},
+};
 
 /// Reads the reply of a primary to `CLUSTER NODES`.
 pub(super) fn shard(nodes: &str) -> Known<Shard> {
     let nodes: Vec<_> = nodes.lines().filter_map(NodeLine::read).collect();
-    let own = nodes.iter().find(|node| node.has("myself")).ok_or(UNEXPECTED)?;
+    let own = nodes.iter().find(|node| node.has("myself")).ok_or_else(unexpected)?;
     let mut shard = Shard { open_slots: own.open_slots(), ..Shard::default() };
     for node in &nodes {
         if node.primary == own.id {
@@ -100,8 +103,10 @@ pub(super) struct Info(pub(super) Known<String>);
 
 impl Info {
     pub(super) fn text(&self, name: &str) -> Known<String> {
-        let value = info_field(self.0.as_ref()?, name);
-        let value = value.ok_or_else(|| format!("the server's INFO has no {name}"))?;
+        let value = info_field(self.0.as_ref().map_err(Phrase::clone)?, name);
+        let value = value.ok_or_else(|| {
+            phrase!("info_lacks", "the server's INFO has no {name}", name = verbatim(name))
+        })?;
         Ok(Shown::new(value).to_string())
     }
 
@@ -161,7 +166,12 @@ impl Info {
     /// Returns the number of keys in a database, from a line such as `db0:keys=7,expires=2`.
     pub(super) fn keys_in(&self, database: u32) -> Known<u64> {
         let counts = self.text(&format!("db{database}"))?;
-        parsed(counts.split(',').find_map(|count| count.strip_prefix("keys=")).ok_or(UNEXPECTED)?)
+        parsed(
+            counts
+                .split(',')
+                .find_map(|count| count.strip_prefix("keys="))
+                .ok_or_else(unexpected)?,
+        )
     }
 }
 
@@ -178,27 +188,31 @@ pub(super) fn member(reply: &Answer, name: &str) -> Known<String> {
         [Answer::Bytes(given), value] if given == name.as_bytes() => Some(value),
         _ => None,
     });
-    text(value.ok_or_else(|| format!("the server does not show {name}"))?)
+    text(value.ok_or_else(|| {
+        phrase!("setting_hidden", "the server does not show {name}", name = verbatim(name))
+    })?)
 }
 
 /// Returns a string reply, escaped so that it is one printable line.
 pub(super) fn text(reply: &Answer) -> Known<String> {
     match reply {
         Answer::Bytes(bytes) => Ok(Shown::new(bytes).to_string()),
-        _ => Err(UNEXPECTED.into()),
+        _ => Err(unexpected()),
     }
 }
 
 /// Returns a string reply without the lines that are not valid UTF-8. A path in `INFO` can cause
 /// such a line.
 pub(super) fn lines(reply: &Answer) -> Known<String> {
-    let Answer::Bytes(bytes) = reply else { return Err(UNEXPECTED.into()) };
+    let Answer::Bytes(bytes) = reply else { return Err(unexpected()) };
     let lines = bytes.split_inclusive(|byte| *byte == b'\n');
     Ok(lines.filter_map(|line| std::str::from_utf8(line).ok()).collect())
 }
 
 pub(super) fn parsed<T: FromStr>(text: &str) -> Known<T> {
-    text.parse().map_err(|_| UNEXPECTED.into())
+    text.parse().map_err(|_| unexpected())
 }
 
-pub(super) const UNEXPECTED: &str = "the server sent an unexpected reply";
+pub(super) fn unexpected() -> Phrase {
+    phrase!("unexpected_reply", "the server sent an unexpected reply")
+}

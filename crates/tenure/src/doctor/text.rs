@@ -3,6 +3,7 @@
 use std::fmt;
 
 use super::{Finding, Member, Report, Server, Setup, Verdict};
+use crate::phrase::{Phrase, phrase};
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -83,7 +84,7 @@ fn described(server: &Server) -> String {
         (server.grants_locks == Some(false)).then(|| "grants no locks".to_owned()),
         server.version.clone(),
         server.level.map(|level| format!("level {level}")),
-        replicas.map(|count| counted(count, "connected replica")),
+        replicas.map(|count| counted(count, "connected replica").to_string()),
     ];
     let details: Vec<_> = details.into_iter().flatten().collect();
     if details.is_empty() {
@@ -113,8 +114,9 @@ fn write_findings(f: &mut fmt::Formatter<'_>, findings: &[Finding]) -> fmt::Resu
     Ok(())
 }
 
-/// A number with its noun, such as "1 day" or "2 days".
-pub(super) fn counted(count: u64, noun: &str) -> String {
+/// A number with its noun, such as "1 day" or "2 days". A translation gets only the number, so
+/// its template has the noun.
+pub(super) fn counted(count: u64, noun: &str) -> Phrase {
     let plural = if count == 1 { "" } else { "s" };
-    format!("{count} {noun}{plural}")
+    phrase!("count", "{count}", count).in_english(format!("{count} {noun}{plural}"))
 }

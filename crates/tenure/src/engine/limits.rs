@@ -9,6 +9,7 @@ use crate::{
     clock,
     error::{NodeError, NodeErrorKind},
     measured::Measured,
+    phrase::{phrase, verbatim},
 };
 
 /// The time limit of one attempt, and its origin.
@@ -123,11 +124,13 @@ pub(super) fn can_be_renewed(ttl: Ttl, round_trip: Duration) -> bool {
 /// The error if the nodes are too far away for a lease with this TTL.
 pub(super) fn too_far(name: &Arc<str>, ttl: Ttl, round_trip: Duration) -> NodeError {
     let wanted = Measured(round_trip * TRIPS + MIN_LIMIT * 2);
-    let error_text = format!(
-        "a round trip takes {}, so a lease with a TTL of {:?} expires before a renewal is \
-         answered; use a TTL of at least {wanted}",
-        Measured(round_trip),
-        ttl.get()
+    let error_text = phrase!(
+        "too_far",
+        "a round trip takes {round_trip}, so a lease with a TTL of {ttl} expires before a renewal \
+         is answered; use a TTL of at least {wanted}",
+        round_trip = verbatim(Measured(round_trip)),
+        ttl = ttl.get(),
+        wanted = verbatim(wanted)
     );
     NodeError::new(name, NodeErrorKind::TooFar).with_source(error_text)
 }

@@ -86,3 +86,19 @@ fn doctor_tries_the_key_and_the_ttl_that_it_is_given() {
     doctor(&server).args(["--ttl", "1ms"]).run().code(64).stdout("");
     doctor(&server).args([""]).run().code(64).stdout("");
 }
+
+#[test]
+fn doctor_names_both_causes_of_a_denied_key_and_neither_for_a_denied_command() {
+    let server = Server::builder(ServerKind::Redis70).durable().start();
+    let acl = |rules: &[&str]| {
+        assert!(server.cmd(&[&["ACL", "SETUSER", "default"], rules].concat()).is_ok());
+    };
+    let examine = |code| doctor(&server).args(["shop:report"]).run().code(code).stdout;
+    acl(&["resetkeys", "~shop:*"]);
+    assert_has(&examine(69), &["the key lacks its prefix", "ACL lacks a pattern", "`~{shop:*`"]);
+    acl(&["~{shop:*", "~tenure:*"]);
+    examine(0);
+    acl(&["-eval", "-evalsha"]);
+    let text = examine(69);
+    assert!(text.contains("NOPERM") && !text.contains("prefix"), "{text}");
+}

@@ -6,9 +6,10 @@ use tokio_rustls::rustls::pki_types::CertificateDer;
 use x509_cert::{Certificate, der::Decode as _};
 
 use super::Tls;
+use crate::phrase::{Phrase, phrase};
 
 /// When a certificate expires, as the time since 1970, or the reason why that is not known.
-type Expiry = Result<Duration, &'static str>;
+type Expiry = Result<Duration, Phrase>;
 
 impl Tls {
     /// Returns the expiry of each certificate that is in use, labelled `server`, `authority` or
@@ -21,7 +22,11 @@ impl Tls {
         match content.and_then(|content| content.identity) {
             Some(identity) => expiries.push(("client", end_of_first(&identity.cert))),
             None if self.config().client_auth_cert_resolver.has_certs() => {
-                expiries.push(("client", Err("it is in the program's own TLS configuration")));
+                let reason = phrase!(
+                    "certificate_in_program",
+                    "it is in the program's own TLS configuration"
+                );
+                expiries.push(("client", Err(reason)));
             }
             None => {}
         }
@@ -31,7 +36,7 @@ impl Tls {
 
 fn end_of_first(chain: &[CertificateDer<'_>]) -> Expiry {
     let first = chain.first().and_then(|first| Certificate::from_der(first).ok());
-    first.as_ref().map(end).ok_or("it cannot be parsed")
+    first.as_ref().map(end).ok_or_else(|| phrase!("certificate_unparsed", "it cannot be parsed"))
 }
 
 /// Returns the earliest expiry among the issuers of a chain. During a rotation an issuer has

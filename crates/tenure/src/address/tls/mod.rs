@@ -24,6 +24,7 @@ use tokio_rustls::rustls::{
 pub use self::options::TlsOptions;
 use self::{authorities::Authorities, identity::Identity, renewal::Renewal, verifier::Verifier};
 use super::{ServerSettings, extent::Extent, file::NamedFile, settings::INSECURE};
+use crate::phrase::{Phrase, phrase};
 
 /// A setting of an address: its name and its value.
 type Setting = (&'static str, String);
@@ -61,7 +62,7 @@ impl Tls {
         settings: &[Setting],
         host: &str,
         common: &ServerSettings,
-        warnings: &mut Vec<String>,
+        warnings: &mut Vec<Phrase>,
     ) -> Result<Self, String> {
         let settings = &common.tls_options.added_to(settings)?;
         let given_name = value(settings, "server_name");
@@ -189,7 +190,7 @@ impl Files {
     fn new(
         settings: &[Setting],
         common: &ServerSettings,
-        warnings: &mut Vec<String>,
+        warnings: &mut Vec<Phrase>,
     ) -> Result<Self, String> {
         let get = |name| value(settings, name);
         let options = &common.tls_options;
@@ -207,7 +208,7 @@ impl Files {
                 }
             }
             (Some(INSECURE), None) => {
-                warnings.push(UNVERIFIED.into());
+                warnings.push(unverified());
                 Authorities::Any
             }
             (Some(_), None) => {
@@ -272,6 +273,10 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-const UNVERIFIED: &str = "the address is insecure: the server's certificate is not verified, so \
-                          anybody on the network path can read the password and grant locks: use \
-                          ca=/path/to/ca.pem instead";
+fn unverified() -> Phrase {
+    phrase!(
+        "unverified",
+        "the address is insecure: the server's certificate is not verified, so anybody on the \
+         network path can read the password and grant locks: use ca=/path/to/ca.pem instead"
+    )
+}

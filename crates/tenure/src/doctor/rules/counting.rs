@@ -1,10 +1,13 @@
 //! Whether a client that counts a primary's replicas itself waits for all of them. The facts are
 //! what the doctor's own client has counted, so no rule about counting is repeated here.
 
-use crate::doctor::{
-    Finding,
-    facts::{Readings, ServerFacts},
-    text::counted,
+use crate::{
+    doctor::{
+        Finding,
+        facts::{Readings, ServerFacts},
+        text::counted,
+    },
+    phrase::{Phrase, phrase},
 };
 
 /// How many replicas the client counts at this primary; `None` if that is not known.
@@ -15,9 +18,13 @@ pub(super) fn count(server: &ServerFacts) -> Option<u64> {
 /// The finding for a trial that the counted replicas have not confirmed.
 pub(super) fn unconfirmed(server: &ServerFacts) -> Finding {
     let count = count(server).unwrap_or(0);
-    let meaning = "it grants no locks, because its replicas do not confirm them";
-    let remedy = "wait if a failover is under way; otherwise bring its replicas back, and check \
-                  that the address lists only sentinels that run, if it lists any";
+    let meaning =
+        phrase!("unconfirmed", "it grants no locks, because its replicas do not confirm them");
+    let remedy = phrase!(
+        "restore_counted_replicas",
+        "wait if a failover is under way; otherwise bring its replicas back, and check that the \
+         address lists only sentinels that run, if it lists any"
+    );
     let finding = Finding::critical("replicas_missing", meaning, remedy);
     finding.number("acknowledged", count).text("counted", "yes")
 }
@@ -32,36 +39,54 @@ pub(super) fn loss(server: &ServerFacts, readings: &Readings) -> Option<Finding>
     let replicas = known.max(server.replicas.len() as u64);
     match (count(server), &readings.replicas) {
         (Some(count), _) if count < replicas => Some(uncounted(replicas, count)),
-        (_, Err(reason)) if !server.is_alone() => {
-            Some(unknown(reason, "permit INFO, since clients wait only for the replicas in it"))
-        }
+        (_, Err(reason)) if !server.is_alone() => Some(unknown(
+            reason,
+            phrase!(
+                "permit_info_for_replicas",
+                "permit INFO, since clients wait only for the replicas in it"
+            ),
+        )),
         (None, _) if replicas > 0 => Some(unknown(
-            "no lock was tried there",
-            "run `tenure doctor` as a user that takes locks",
+            &phrase!("not_tried", "no lock was tried there"),
+            phrase!("run_as_locking_user", "run `tenure doctor` as a user that takes locks"),
         )),
         _ => None,
     }
 }
 
 fn no_wait() -> Finding {
-    let meaning = "it has replicas, but refuses WAIT or does not wait, so a failover may make a \
-                   second holder";
-    let remedy = "add +wait to this user's ACL (docs/acl.md), or connect without the proxy";
+    let meaning = phrase!(
+        "no_wait",
+        "it has replicas, but refuses WAIT or does not wait, so a failover may make a second \
+         holder"
+    );
+    let remedy = phrase!(
+        "permit_wait",
+        "add +wait to this user's ACL (docs/acl.md), or connect without the proxy"
+    );
     Finding::warning("no_wait", meaning, remedy)
 }
 
 fn uncounted(replicas: u64, count: u64) -> Finding {
-    let meaning = format!(
-        "it has {}, but clients count only {count}, so a failover may make a second holder",
-        counted(replicas, "replica")
+    let meaning = phrase!(
+        "uncounted_replicas",
+        "it has {replicas}, but clients count only {count}, so a failover may make a second holder",
+        replicas = counted(replicas, "replica"),
+        count
     );
-    let remedy = "repair or remove each replica that is down or lags, wait for one that has just \
-                  joined, and permit INFO";
+    let remedy = phrase!(
+        "repair_replicas",
+        "repair or remove each replica that is down or lags, wait for one that has just joined, \
+         and permit INFO"
+    );
     let finding = Finding::warning("replica_loss", meaning, remedy);
     finding.number("replicas", replicas).number("acknowledged", count).text("counted", "yes")
 }
 
-fn unknown(reason: &str, remedy: &str) -> Finding {
-    let question = "whether clients wait for each replica that may replace it";
+fn unknown(reason: &Phrase, remedy: Phrase) -> Finding {
+    let question = phrase!(
+        "whether_clients_wait",
+        "whether clients wait for each replica that may replace it"
+    );
     Finding::unknown("replica_loss", question, reason, remedy)
 }

@@ -4,12 +4,17 @@ use std::time::Duration;
 
 use tenure_core::topology::Health;
 
-use crate::doctor::{
-    Finding, Setup,
-    facts::{
-        Facts, Known, Readings, ReplicaFacts, SentinelFacts, SentinelView, ServerFacts, supporters,
+use super::settings::permit;
+use crate::{
+    doctor::{
+        Finding, Setup,
+        facts::{
+            Facts, Known, Readings, ReplicaFacts, SentinelFacts, SentinelView, ServerFacts,
+            supporters,
+        },
+        text::counted,
     },
-    text::counted,
+    phrase::{Phrase, phrase, verbatim},
 };
 
 pub(super) fn no_failover(server: &ServerFacts, facts: &Facts) -> Option<Finding> {
@@ -36,16 +41,18 @@ fn by_sentinels(server: &ServerFacts, facts: &Facts) -> Option<Finding> {
     if replicas > 0 && working >= needed && best.sentinels >= MIN_SENTINELS {
         return None;
     }
-    let meaning = format!(
-        "with {} and {} of {}, nothing may replace it when its host fails",
-        counted(replicas, "promotable replica"),
-        counted(working, "working sentinel"),
-        best.sentinels
+    let meaning = phrase!(
+        "sentinels_cannot_fail_over",
+        "with {replicas} and {working} of {sentinels}, nothing may replace it when its host fails",
+        replicas = counted(replicas, "promotable replica"),
+        working = counted(working, "working sentinel"),
+        sentinels = best.sentinels
     );
-    let remedy = format!(
-        "run at least one replica with a replica-priority above 0 and {} sentinels, on different \
-         hosts",
-        needed.max(MIN_SENTINELS)
+    let remedy = phrase!(
+        "add_sentinels",
+        "run at least one replica with a replica-priority above 0 and {sentinels} sentinels, on \
+         different hosts",
+        sentinels = needed.max(MIN_SENTINELS)
     );
     let finding = Finding::warning("no_failover", meaning, remedy);
     Some(finding.number("replicas", replicas).number("sentinels", working))
@@ -63,21 +70,25 @@ fn in_cluster(server: &ServerFacts) -> Option<Finding> {
     if replicas > 0 && electors > shard.primaries / 2 {
         return None;
     }
-    let meaning = format!(
-        "with {}, and {electors} of {} primaries left to elect one, nothing may replace it when \
-         its host fails",
-        counted(replicas, "promotable replica"),
-        shard.primaries
+    let meaning = phrase!(
+        "cluster_cannot_fail_over",
+        "with {replicas}, and {electors} of {primaries} primaries left to elect one, nothing may \
+         replace it when its host fails",
+        replicas = counted(replicas, "promotable replica"),
+        electors,
+        primaries = shard.primaries
     );
-    let remedy = "run at least three primaries, each with a replica whose \
-                  cluster-replica-no-failover is no";
+    let remedy = phrase!(
+        "add_primaries",
+        "run at least three primaries, each with a replica whose cluster-replica-no-failover is no"
+    );
     let finding = Finding::warning("no_failover", meaning, remedy);
     Some(finding.number("replicas", replicas).number("primaries", electors))
 }
 
-fn unknown(reason: &str, command: &str) -> Finding {
-    let question = "whether a replica can replace it";
-    Finding::unknown("no_failover", question, reason, &format!("permit {command}"))
+fn unknown(reason: &Phrase, command: &str) -> Finding {
+    let question = phrase!("whether_fails_over", "whether a replica can replace it");
+    Finding::unknown("no_failover", question, reason, permit(command))
 }
 
 /// How many replicas could be promoted, as far as is known.
@@ -107,25 +118,37 @@ pub(super) fn failover_time(readings: &Readings, facts: &Facts, ttl: Duration) -
     let timeout = match timeout {
         Ok(timeout) => timeout,
         Err(reason) => {
-            let question = "whether leases outlast a failover";
-            let remedy =
-                format!("check yourself that the TTL is {factor} times {setting} plus {MARGIN:?}");
-            return Some(Finding::unknown("failover_time", question, &reason, &remedy));
+            let question = phrase!("whether_leases_outlast", "whether leases outlast a failover");
+            let remedy = phrase!(
+                "check_ttl",
+                "check yourself that the TTL is {factor} times {setting} plus {margin}",
+                factor = verbatim(factor),
+                setting = verbatim(setting),
+                margin = MARGIN
+            );
+            return Some(Finding::unknown("failover_time", question, &reason, remedy));
         }
     };
     let needed = timeout.saturating_mul(factor).saturating_add(MARGIN);
     if ttl >= needed {
         return None;
     }
-    let meaning = format!(
-        "a failover begins only after {timeout:?}, so holders with a TTL of {ttl:?} may lose their \
-         locks when it crashes"
+    let meaning = phrase!(
+        "failover_time",
+        "a failover begins only after {timeout}, so holders with a TTL of {ttl} may lose their \
+         locks when it crashes",
+        timeout,
+        ttl
     );
-    let remedy = format!(
-        "use a TTL of at least {needed:?} ({:?} for `tenure run` with a --kill-after of \
-         {KILL_AFTER:?}), for which a crashed holder then blocks its lock; or lower {setting}, so \
+    let remedy = phrase!(
+        "raise_ttl",
+        "use a TTL of at least {needed} ({for_run} for `tenure run` with a --kill-after of \
+         {kill_after}), for which a crashed holder then blocks its lock; or lower {setting}, so \
          that shorter stalls cause a failover too",
-        needed.saturating_add(KILL_AFTER * 2)
+        needed,
+        for_run = needed.saturating_add(KILL_AFTER * 2),
+        kill_after = KILL_AFTER,
+        setting = verbatim(setting)
     );
     let finding = Finding::warning("failover_time", meaning, remedy)
         .number("failover_ms", timeout.as_millis())

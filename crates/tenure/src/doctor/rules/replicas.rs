@@ -2,10 +2,13 @@
 
 use std::time::Duration;
 
-use super::{data, replication, time};
-use crate::doctor::{
-    Finding, Setup, Severity,
-    facts::{Facts, Readings, ReplicaFacts, ServerFacts},
+use super::{data, replication, settings, time};
+use crate::{
+    doctor::{
+        Finding, Setup, Severity,
+        facts::{Facts, Readings, ReplicaFacts, ServerFacts},
+    },
+    phrase::{Phrase, phrase, verbatim},
 };
 
 pub(super) fn judge(
@@ -19,7 +22,11 @@ pub(super) fn judge(
         // this host. So report the replica as not examined, rather than as down.
         Err(reason) if !facts.fails_over() => return vec![not_examined(reason)],
         Ok(it) if !facts.fails_over() && it.is_linked == Ok(false) => {
-            return vec![not_examined("its address leads to no server that follows the primary")];
+            let reason = phrase!(
+                "not_a_follower",
+                "its address leads to no server that follows the primary"
+            );
+            return vec![not_examined(&reason)];
         }
         Err(reason) => return vec![silent(reason, facts)],
         Ok(readings) => readings,
@@ -51,25 +58,38 @@ pub(super) fn unlisted(primary: &ServerFacts, facts: &Facts) -> Option<Finding> 
     }
     let remedy = match facts.setup {
         _ if matches!(primary.shard, Some(Ok(_))) => {
-            "try again when the cluster knows each replica"
+            phrase!("await_cluster", "try again when the cluster knows each replica")
         }
-        Setup::Cluster => "permit CLUSTER NODES",
-        Setup::Sentinel => "permit SENTINEL REPLICAS at the sentinels",
-        _ => CHECK_YOURSELF,
+        Setup::Cluster => settings::permit("CLUSTER NODES"),
+        Setup::Sentinel => {
+            phrase!("permit_sentinel_replicas", "permit SENTINEL REPLICAS at the sentinels")
+        }
+        _ => check_yourself(),
     };
-    let question = "whether all its replicas would keep the locks";
-    Some(Finding::unknown("replica_link", question, "not all have a known address", remedy))
+    let question =
+        phrase!("whether_replicas_keep_locks", "whether all its replicas would keep the locks");
+    let reason = phrase!("addresses_unknown", "not all have a known address");
+    Some(Finding::unknown("replica_link", question, &reason, remedy))
 }
 
-fn not_examined(reason: &str) -> Finding {
-    let question = "whether this replica would keep the locks";
-    Finding::unknown("replica_link", question, reason, CHECK_YOURSELF)
+fn not_examined(reason: &Phrase) -> Finding {
+    let question =
+        phrase!("whether_replica_keeps_locks", "whether this replica would keep the locks");
+    Finding::unknown("replica_link", question, reason, check_yourself())
 }
 
-fn silent(reason: &str, facts: &Facts) -> Finding {
-    let meaning = format!("this replica could not serve locks after a failover, because {reason}");
-    let remedy = format!("check that it is running, and accepts this login; {}", removal(facts));
-    Finding::warning("unreachable", meaning, remedy).text("reason", reason)
+fn silent(reason: &Phrase, facts: &Facts) -> Finding {
+    let meaning = phrase!(
+        "replica_silent",
+        "this replica could not serve locks after a failover, because {reason}",
+        reason
+    );
+    let remedy = phrase!(
+        "check_replica",
+        "check that it is running, and accepts this login; {removal}",
+        removal = removal(facts)
+    );
+    Finding::warning("unreachable", meaning, remedy).text("reason", reason.as_str())
 }
 
 fn link(readings: &Readings, facts: &Facts) -> Option<Finding> {
@@ -77,25 +97,43 @@ fn link(readings: &Readings, facts: &Facts) -> Option<Finding> {
         Ok(true) => None,
         Ok(false) => Some(Finding::warning(
             "replica_link",
-            "this replica does not receive its primary's writes, but may still be promoted",
-            format!("repair its link to the primary, as its log says; {}", removal(facts)),
+            phrase!(
+                "replica_unlinked",
+                "this replica does not receive its primary's writes, but may still be promoted"
+            ),
+            phrase!(
+                "repair_link",
+                "repair its link to the primary, as its log says; {removal}",
+                removal = removal(facts)
+            ),
         )),
         Err(reason) => {
-            let question = "whether this replica receives its primary's writes";
-            Some(Finding::unknown("replica_link", question, reason, "permit INFO"))
+            let question = phrase!(
+                "whether_replica_linked",
+                "whether this replica receives its primary's writes"
+            );
+            Some(Finding::unknown("replica_link", question, reason, settings::permit("INFO")))
         }
     }
 }
 
 /// Returns the advice on how to make a cluster or sentinels forget a replica.
-fn removal(facts: &Facts) -> String {
+fn removal(facts: &Facts) -> Phrase {
     let command = match facts.setup {
         Setup::Sentinel => {
-            format!("`SENTINEL RESET {}` at one sentinel after another", facts.master_name)
+            phrase!(
+                "reset_sentinels",
+                "`SENTINEL RESET {name}` at one sentinel after another",
+                name = verbatim(&facts.master_name)
+            )
         }
-        _ => "`CLUSTER FORGET` with its id at each node".to_owned(),
+        _ => phrase!("forget_node", "`CLUSTER FORGET` with its id at each node"),
     };
-    format!("to remove the replica, shut it down permanently and run {command}")
+    phrase!(
+        "remove_replica",
+        "to remove the replica, shut it down permanently and run {command}",
+        command
+    )
 }
 
 /// Warns if a replica's clock differs from its primary's. That matters since a replica receives
@@ -104,8 +142,14 @@ fn clock(replica: &Readings, primary: &Readings, ttl: Duration) -> Option<Findin
     let (replica, primary) = match (&replica.clock, &primary.clock) {
         (Ok(replica), Ok(primary)) => (replica, primary),
         (Err(reason), _) | (_, Err(reason)) => {
-            let question = "whether this replica's clock agrees with its primary's";
-            let remedy = "permit TIME, or check yourself that NTP slews both clocks";
+            let question = phrase!(
+                "whether_clocks_agree",
+                "whether this replica's clock agrees with its primary's"
+            );
+            let remedy = phrase!(
+                "check_both_clocks",
+                "permit TIME, or check yourself that NTP slews both clocks"
+            );
             return Some(Finding::unknown("replica_clock", question, reason, remedy));
         }
     };
@@ -117,18 +161,27 @@ fn clock(replica: &Readings, primary: &Readings, ttl: Duration) -> Option<Findin
     if distance.saturating_sub(error) <= (ttl / 100).clamp(MIN_NOTICED, MAX_ALLOWED) {
         return None;
     }
-    let direction = if lead_ms > 0 { "ahead of" } else { "behind" };
-    let meaning = format!(
-        "this replica's clock is {distance:?} {direction} its primary's, so a failover to the \
-         server that is ahead ends each lock that much early, and may make a second holder"
+    let direction = time::direction(lead_ms);
+    let meaning = phrase!(
+        "replica_clock",
+        "this replica's clock is {distance} {direction} its primary's, so a failover to the server \
+         that is ahead ends each lock that much early, and may make a second holder",
+        distance,
+        direction
     );
-    let remedy =
-        "synchronise both clocks with NTP, and step one only while its server is a replica";
+    let remedy = phrase!(
+        "synchronize_clocks",
+        "synchronise both clocks with NTP, and step one only while its server is a replica"
+    );
     Some(Finding::warning("replica_clock", meaning, remedy).number("offset_ms", lead_ms))
 }
 
-const CHECK_YOURSELF: &str =
-    "check yourself that each replica follows the primary, and has its time";
+fn check_yourself() -> Phrase {
+    phrase!(
+        "check_replicas",
+        "check yourself that each replica follows the primary, and has its time"
+    )
+}
 
 /// The lower bound of the tolerance for a difference between two clocks, however short the TTL is.
 /// Clocks under NTP are closer than this.

@@ -8,6 +8,7 @@ use crate::{
         text::counted,
     },
     error::NodeErrorKind,
+    phrase::{Phrase, phrase},
 };
 
 /// Reports a primary at which too few replicas acknowledge a grant. Besides the number of connected
@@ -24,25 +25,39 @@ pub(super) fn missing(server: &ServerFacts, facts: &Facts) -> Option<Finding> {
     }
     let lack = match connected {
         Some(connected) if connected < acknowledged => {
-            format!("it has {}", counted(connected, "connected replica"))
+            phrase!(
+                "connected_replicas",
+                "it has {replicas}",
+                replicas = counted(connected, "connected replica")
+            )
         }
-        _ => "too few have answered".to_owned(),
+        _ => phrase!("too_few_answered", "too few have answered"),
     };
-    let meaning = format!(
-        "it grants no locks, because a grant waits for {} and {lack}",
-        counted(acknowledged, "replica")
+    let meaning = phrase!(
+        "replicas_missing",
+        "it grants no locks, because a grant waits for {replicas} and {lack}",
+        replicas = counted(acknowledged, "replica"),
+        lack
     );
     // Advise a lower `?replicas=N` only if fewer than N replicas exist. If some are merely down,
     // one of them could come back without the lock and be promoted.
     let count = server.replica_count();
     let is_uneven = count < acknowledged && facts.has_uneven_shards();
     let remedy = match server.known_replicas {
-        Ok(_) if is_uneven => EVEN_OUT.to_owned(),
+        Ok(_) if is_uneven => even_out(),
         Ok(_) if count < acknowledged => {
-            format!("add replicas, or put `replicas={count}` into the address. {COST}")
+            phrase!(
+                "add_replicas",
+                "add replicas, or put `replicas={count}` into the address. {cost}",
+                count,
+                cost = cost()
+            )
         }
         _ => {
-            "bring its replicas back, and keep ?replicas=N at the number of all replicas".to_owned()
+            phrase!(
+                "restore_fixed_replicas",
+                "bring its replicas back, and keep ?replicas=N at the number of all replicas"
+            )
         }
     };
     let mut finding = Finding::critical("replicas_missing", meaning, remedy);
@@ -65,20 +80,26 @@ pub(super) fn loss(server: &ServerFacts, readings: &Readings, facts: &Facts) -> 
     let Some(acknowledged) = facts.fixed_replicas else { return counting::loss(server, readings) };
     let replicas = server.replica_count();
     if replicas > acknowledged {
-        let meaning = format!(
-            "it has {}, but with ?replicas={acknowledged} a grant waits for fewer, so a failover \
-             may make a second holder",
-            counted(replicas, "replica")
+        let meaning = phrase!(
+            "waits_for_fewer",
+            "it has {replicas}, but with ?replicas={acknowledged} a grant waits for fewer, so a \
+             failover may make a second holder",
+            replicas = counted(replicas, "replica"),
+            acknowledged
         );
         let is_uneven = facts.has_uneven_shards();
         let wait_for_all = if is_uneven {
-            EVEN_OUT.to_owned()
+            even_out()
         } else {
-            format!("put `replicas={replicas}` into the address")
+            phrase!("set_replicas", "put `replicas={replicas}` into the address", replicas)
         };
-        let remedy = format!(
+        let remedy = phrase!(
+            "remove_fixed_replicas",
             "remove ?replicas={acknowledged}, so that clients wait for all replicas that work; or \
-             {wait_for_all}. {COST}"
+             {wait_for_all}. {cost}",
+            acknowledged,
+            wait_for_all,
+            cost = cost()
         );
         let mut finding = Finding::warning("replica_loss", meaning, remedy);
         if is_uneven {
@@ -91,8 +112,14 @@ pub(super) fn loss(server: &ServerFacts, readings: &Readings, facts: &Facts) -> 
         (Err(reason), Ok(_)) if acknowledged > 0 => reason,
         _ => return None,
     };
-    let question = "whether a replica without its locks may replace it";
-    let remedy = "check yourself that ?replicas=N counts all its replicas, also disconnected ones";
+    let question = phrase!(
+        "whether_replica_lacks_locks",
+        "whether a replica without its locks may replace it"
+    );
+    let remedy = phrase!(
+        "check_fixed_replicas",
+        "check yourself that ?replicas=N counts all its replicas, also disconnected ones"
+    );
     Some(Finding::unknown("replica_loss", question, reason, remedy))
 }
 
@@ -111,16 +138,22 @@ pub(super) fn migration(
     let finding = match &readings.migration_barrier {
         Ok(Some(barrier)) if *barrier < shard.replica_count() => Finding::warning(
             "replica_migration",
-            "the cluster may permanently move a replica to another shard, and the shard that loses \
-             it then has too few for ?replicas=N, and grants no locks",
+            phrase!(
+                "replica_may_move",
+                "the cluster may permanently move a replica to another shard, and the shard that \
+                 loses it then has too few for ?replicas=N, and grants no locks"
+            ),
             settings::set(readings, "cluster-allow-replica-migration no"),
         ),
         Ok(_) => return None,
         Err(reason) => Finding::unknown(
             "replica_migration",
-            "whether the cluster may move a replica to another shard",
+            phrase!(
+                "whether_replica_may_move",
+                "whether the cluster may move a replica to another shard"
+            ),
             reason,
-            &settings::check(readings, "cluster-allow-replica-migration is no"),
+            settings::check(readings, settings::is("cluster-allow-replica-migration", "no")),
         ),
     };
     Some(settings::noted(readings, finding))
@@ -131,14 +164,17 @@ pub(super) fn writable_replica(readings: &Readings) -> Option<Finding> {
         Ok(false) => return None,
         Ok(true) => Finding::warning(
             "writable_replica",
-            "it would accept writes as a replica, and so still grant locks after a failover",
+            phrase!(
+                "writable_replica",
+                "it would accept writes as a replica, and so still grant locks after a failover"
+            ),
             settings::set(readings, "replica-read-only yes"),
         ),
         Err(reason) => Finding::unknown(
             "writable_replica",
-            "whether it would still grant locks as a replica",
+            phrase!("whether_replica_grants", "whether it would still grant locks as a replica"),
             reason,
-            &settings::check(readings, "replica-read-only is yes"),
+            settings::check(readings, settings::is("replica-read-only", "yes")),
         ),
     };
     Some(settings::noted(readings, finding))
@@ -146,8 +182,18 @@ pub(super) fn writable_replica(readings: &Readings) -> Option<Finding> {
 
 /// The advice for shards with different numbers of replicas. An address has only one `replicas=N`
 /// for all shards.
-const EVEN_OUT: &str = "give all shards the same number of replicas, as by `CLUSTER REPLICATE` at a \
-    replica of a shard that has too many, and keep ?replicas=N at that number";
+fn even_out() -> Phrase {
+    phrase!(
+        "even_out",
+        "give all shards the same number of replicas, as by `CLUSTER REPLICATE` at a replica of a \
+         shard that has too many, and keep ?replicas=N at that number"
+    )
+}
 
-const COST: &str = "A fixed number of all replicas stops locks while any server is down, even \
-    after a failover";
+fn cost() -> Phrase {
+    phrase!(
+        "cost_of_fixed_replicas",
+        "A fixed number of all replicas stops locks while any server is down, even after a \
+         failover"
+    )
+}

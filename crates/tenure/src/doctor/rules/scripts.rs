@@ -1,8 +1,11 @@
 //! The rule that checks whether a server runs scripts atomically, as Redis does.
 
-use crate::doctor::{
-    Finding,
-    facts::{Atomicity, Readings},
+use crate::{
+    doctor::{
+        Finding,
+        facts::{Atomicity, Readings},
+    },
+    phrase::{phrase, verbatim},
 };
 
 pub(super) fn atomicity(readings: &Readings) -> Option<Finding> {
@@ -12,18 +15,28 @@ pub(super) fn atomicity(readings: &Readings) -> Option<Finding> {
         Ok(true) => return None,
         Ok(false) => Finding::critical(
             "atomic_scripts",
-            "it runs other clients' commands in the middle of a script, so a lock may get a second \
-             holder and fencing tokens may repeat",
-            format!("restart {} {options}", product.name()),
+            phrase!(
+                "scripts_interleave",
+                "it runs other clients' commands in the middle of a script, so a lock may get a \
+                 second holder and fencing tokens may repeat"
+            ),
+            phrase!(
+                "restart_atomic",
+                "restart {product} {options}",
+                product = verbatim(product.name()),
+                options
+            ),
         ),
         Err(reason) => Finding::unknown(
             "atomic_scripts",
-            "whether it runs scripts atomically",
+            phrase!("whether_atomic", "whether it runs scripts atomically"),
             reason,
-            &format!(
-                "check yourself that {} was started {options}; otherwise a lock may get a second \
-                 holder",
-                product.name()
+            phrase!(
+                "check_atomic",
+                "check yourself that {product} was started {options}; otherwise a lock may get a \
+                 second holder",
+                product = verbatim(product.name()),
+                options
             ),
         ),
     };

@@ -3,7 +3,7 @@
 use super::*;
 use crate::{
     doctor::{
-        Verdict,
+        Phrase, Verdict,
         facts::{Certificate, ClockOffset, Config, Fences, ReplicaFacts, Trial},
     },
     report::{Confirmers, Level},
@@ -95,7 +95,7 @@ fn each_rule_begins_just_beyond_its_bound() {
 #[test]
 fn what_is_hidden_is_neither_sound_nor_a_finding_nor_a_stronger_guarantee() {
     assert_eq!(report(Setup::Server, sound()).guarantee, Guarantee::DurableServer);
-    let hidden = || "hidden".to_owned();
+    let hidden = || Phrase::quoting("hidden");
     for (id, readings) in [
         ("eviction", Readings { memory: Err(hidden()), ..sound() }),
         ("persistence", Readings { persistence: Err(hidden()), ..sound() }),

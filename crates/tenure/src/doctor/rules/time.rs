@@ -2,10 +2,13 @@
 
 use std::time::Duration;
 
-use crate::doctor::{
-    Finding,
-    facts::{Certificate, Readings},
-    text::counted,
+use crate::{
+    doctor::{
+        Finding,
+        facts::{Certificate, Readings},
+        text::counted,
+    },
+    phrase::{Phrase, phrase},
 };
 
 /// Warns if a server's clock differs from this host's. An offset does no harm by itself, but
@@ -14,8 +17,9 @@ pub(super) fn clock_offset(readings: &Readings) -> Option<Finding> {
     let offset = match &readings.clock {
         Ok(offset) => offset,
         Err(reason) => {
-            let question = "whether its clock is right";
-            let remedy = "permit TIME, or check yourself that NTP slews its clock";
+            let question = phrase!("whether_clock_is_right", "whether its clock is right");
+            let remedy =
+                phrase!("check_clock", "permit TIME, or check yourself that NTP slews its clock");
             return Some(Finding::unknown("clock_offset", question, reason, remedy));
         }
     };
@@ -23,41 +27,61 @@ pub(super) fn clock_offset(readings: &Readings) -> Option<Finding> {
     if distance.saturating_sub(offset.error_ms) <= MAX_OFFSET_MS {
         return None;
     }
-    let direction = if offset.ms > 0 { "ahead of" } else { "behind" };
-    let meaning = format!(
-        "its clock is {:?} {direction} this host's; a step forward ends locks early, and a clock \
-         that is behind may repeat fencing tokens after a loss of data",
-        Duration::from_millis(distance)
+    let direction = direction(offset.ms);
+    let meaning = phrase!(
+        "clock_offset",
+        "its clock is {distance} {direction} this host's; a step forward ends locks early, and a \
+         clock that is behind may repeat fencing tokens after a loss of data",
+        distance = Duration::from_millis(distance),
+        direction
     );
-    let remedy = "let NTP slew both clocks, and step the server's only while no lock is held";
+    let remedy = phrase!(
+        "slew_clocks",
+        "let NTP slew both clocks, and step the server's only while no lock is held"
+    );
     Some(Finding::warning("clock_offset", meaning, remedy).number("offset_ms", offset.ms))
 }
 
+/// Says whether a clock with this lead is ahead of another, or behind it.
+pub(super) fn direction(lead_ms: i64) -> Phrase {
+    if lead_ms > 0 { phrase!("ahead", "ahead of") } else { phrase!("behind", "behind") }
+}
+
 pub(super) fn certificate_expiry(certificate: &Certificate) -> Option<Finding> {
-    let owner = certificate.owner;
+    let whose = match certificate.owner {
+        "server" => phrase!("server_certificate", "the server's certificate"),
+        "client" => phrase!("client_certificate", "the client's certificate"),
+        _ => phrase!("authority_certificate", "the authority's certificate"),
+    };
     let finding = match &certificate.time_left {
         Ok(left) if *left > NOTICE => return None,
         Ok(left) => {
             let days = left.as_secs() / DAY_SECS;
             let when = match days {
-                _ if left.is_zero() => "has expired".to_owned(),
-                0 => "expires within a day".to_owned(),
-                _ => format!("expires in {}", counted(days, "day")),
+                _ if left.is_zero() => phrase!("expired", "has expired"),
+                0 => phrase!("expires_today", "expires within a day"),
+                _ => phrase!("expires_in", "expires in {days}", days = counted(days, "day")),
             };
-            let meaning = format!(
-                "the {owner}'s certificate {when}; without a valid one, new connections fail and \
-                 holders lose their locks"
+            let meaning = phrase!(
+                "certificate_expiry",
+                "{whose} {when}; without a valid one, new connections fail and holders lose their \
+                 locks",
+                whose,
+                when
             );
-            let remedy = "replace it; clients read their files again for each connection";
+            let remedy = phrase!(
+                "replace_certificate",
+                "replace it; clients read their files again for each connection"
+            );
             Finding::warning("certificate_expiry", meaning, remedy).number("days_left", days)
         }
         Err(reason) => {
-            let question = format!("when the {owner}'s certificate expires");
-            let remedy = "check it with `openssl x509 -enddate`";
-            Finding::unknown("certificate_expiry", &question, reason, remedy)
+            let question = phrase!("when_certificate_expires", "when {whose} expires", whose);
+            let remedy = phrase!("check_certificate", "check it with `openssl x509 -enddate`");
+            Finding::unknown("certificate_expiry", question, reason, remedy)
         }
     };
-    Some(finding.text("certificate", owner))
+    Some(finding.text("certificate", certificate.owner))
 }
 
 /// The greatest offset from this host's clock that causes no warning. Clocks under NTP are much

@@ -15,6 +15,7 @@ use crate::{
     error::{NodeError, NodeErrorKind},
     event::{self, NodeWarning},
     node::{Link, ServerInstance},
+    phrase::{Phrase, phrase, verbatim},
 };
 
 #[derive(Debug)]
@@ -125,7 +126,9 @@ impl VoterRecord {
     pub(super) fn is_counted(&self) -> Result<(), NodeError> {
         let Some(other) = &self.same_as else { return Ok(()) };
         let error = self.error(NodeErrorKind::SameServer);
-        Err(error.with_source(format!("it is the same server as {other}")))
+        let why =
+            phrase!("same_server", "it is the same server as {other}", other = verbatim(other));
+        Err(error.with_source(why))
     }
 
     /// Fails if the node's grant does not count as a vote at `now`, because it is a second address
@@ -133,14 +136,21 @@ impl VoterRecord {
     pub(super) fn judge(&mut self, now: Timestamp, longest: Ttl) -> Result<(), NodeError> {
         self.is_counted()?;
         let Some(step) = self.clock.stepped(now, longest) else { return Ok(()) };
-        let direction = if step.is_forward { "forward" } else { "back" };
+        let direction =
+            if step.is_forward { phrase!("forward", "forward") } else { phrase!("back", "back") };
         let by = secs(step.by);
         let ago = secs(now.since(step.seen));
         let left = secs(step.until.since(now));
-        let why =
-            format!("by {by} {direction}, noticed {ago} ago; it will grant locks again in {left}");
+        let why = phrase!(
+            "clock_stepped",
+            "by {by} {direction}, noticed {ago} ago; it will grant locks again in {left}",
+            by,
+            direction,
+            ago,
+            left
+        );
         if step.is_first {
-            self.log(NodeWarning::ClockStepped, &why);
+            self.log(NodeWarning::ClockStepped, why.as_str());
         }
         let error = self.error(NodeErrorKind::ClockStepped).with_source(why);
         Err(error.eligible_in(step.until.since(now)))
@@ -186,7 +196,7 @@ impl VoterRecord {
                 MarkerCause::New if !is_known => NodeWarning::Unmarked,
                 _ => NodeWarning::Restarted,
             };
-            self.log(warning, &why);
+            self.log(warning, why.as_str());
         }
         Err(self.error(NodeErrorKind::Restarted).with_source(why).eligible_in(left))
     }
@@ -200,10 +210,14 @@ impl VoterRecord {
     ) -> Option<NodeError> {
         let ahead = last.filter(|last| tenure_core::is_far_ahead(*last, None, wall_us));
         let was_ahead = std::mem::replace(&mut self.logged.number_ahead, ahead.is_some());
-        let error_text =
-            format!("its last fencing token is {}, but its clock shows {wall_us} \u{b5}s", ahead?);
+        let error_text = phrase!(
+            "token_ahead",
+            "its last fencing token is {token}, but its clock shows {wall_us} \u{b5}s",
+            token = verbatim(ahead?),
+            wall_us
+        );
         if !was_ahead {
-            self.log(NodeWarning::NumberAhead, &error_text);
+            self.log(NodeWarning::NumberAhead, error_text.as_str());
         }
         Some(NodeError::new(&self.name, NodeErrorKind::NumberAhead).with_source(error_text))
     }
@@ -242,38 +256,53 @@ pub(super) fn ahead_us(records: &[VoterRecord]) -> Option<i64> {
     ahead.get(ahead.len().checked_sub(1)? / 2).copied()
 }
 
-fn secs(span: Duration) -> String {
-    format!("{:.1} s", span.as_secs_f64())
+fn secs(span: Duration) -> Phrase {
+    let seconds = verbatim(format!("{:.1}", span.as_secs_f64()));
+    phrase!("seconds", "{seconds} s", seconds)
 }
 
 /// Why a server is closed for locks with this longest TTL, for how long, and what opens it.
 ///
 /// The marker does not show which event changed the server's identity, so none is named.
-fn closure_in_words(cause: MarkerCause, left: Duration, longest: Ttl) -> String {
+fn closure_in_words(cause: MarkerCause, left: Duration, longest: Ttl) -> Phrase {
     let why = match cause {
-        MarkerCause::New => "it is new, or its data was deleted",
+        MarkerCause::New => phrase!("server_is_new", "it is new, or its data was deleted"),
         MarkerCause::Changed => {
-            "it has another identity, so its data may have been reloaded or replaced"
+            phrase!(
+                "identity_changed",
+                "it has another identity, so its data may have been reloaded or replaced"
+            )
         }
     };
-    let remark = if left > MarkerCheck::span(longest) {
-        " (its marker records a longer TTL than this lock's)"
+    let time = secs(left);
+    let time = if left > MarkerCheck::span(longest) {
+        phrase!("by_longer_ttl", "{time} (its marker records a longer TTL than this lock's)", time)
     } else if left == MarkerCheck::span(longest) {
         // The full span remains, so the closed period may not have begun: an attempt starts it by
         // writing the marker, but an inspection does not.
-        " (counted from the first attempt to lock, such as `tenure ping`)"
+        phrase!(
+            "from_first_attempt",
+            "{time} (counted from the first attempt to lock, such as `tenure ping`)",
+            time
+        )
     } else {
-        ""
+        time
     };
     let command = match cause {
-        MarkerCause::New if longest.get() <= INIT_MAX_TTL => "`tenure init`",
-        MarkerCause::New => "`tenure init` (`tenure init --reopen` if it grants shorter locks)",
-        MarkerCause::Changed => "`tenure init --reopen`",
+        MarkerCause::New if longest.get() <= INIT_MAX_TTL => phrase!("init", "`tenure init`"),
+        MarkerCause::New => phrase!(
+            "init_or_reopen",
+            "`tenure init` (`tenure init --reopen` if it grants shorter locks)"
+        ),
+        MarkerCause::Changed => phrase!("reopen", "`tenure init --reopen`"),
     };
-    format!(
-        "{why}; it will grant locks in {}{remark}, or at once after {command}, if nobody holds a \
-         lock that it may have forgotten",
-        secs(left)
+    phrase!(
+        "closed",
+        "{why}; it will grant locks in {time}, or at once after {command}, if nobody holds a lock \
+         that it may have forgotten",
+        why,
+        time,
+        command
     )
 }
 
