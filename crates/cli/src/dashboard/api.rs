@@ -5,7 +5,7 @@
 
 use std::time::Instant;
 
-use tenure::{FencingToken, Holder, HolderLabel, error::NodeErrors};
+use tenure::{FencingToken, Holder, HolderLabel, doctor::Finding, error::NodeErrors};
 use tenure_core::Shown;
 
 use super::{
@@ -30,13 +30,16 @@ pub(super) fn locks(board: &Board, query: &TableQuery, now: Instant) -> Object {
     let current = board.current();
     let rows = current.map(|current| query.apply(current.rows(), now)).unwrap_or_default();
     let shown = rows.iter().skip(query.offset).take(query.limit);
+    let all = current.map(|current| Counts::of(current.rows()));
+    let filtered =
+        current.map(|current| Counts::of(current.rows().filter(|row| query.has_text(*row))));
+    let counts = |counts| of_counts(&counts, board.is_truncated());
     status(board, now)
-        .with(
-            "counts",
-            current.map(|current| of_counts(&Counts::of(current.rows()), board.is_truncated())),
-        )
+        .with("counts", all.map(counts))
+        .with("filtered_counts", filtered.map(counts))
         .with("truncated", board.is_truncated())
         .with("matched", rows.len())
+        .with("position", query.position_in(&rows))
         .objects("locks", shown.map(|row| of_row(*row, now)))
 }
 
@@ -57,13 +60,18 @@ pub(super) fn lock(board: &Board, name: &[u8], now: Instant) -> Object {
 pub(super) fn servers(board: &Board, now: Instant) -> Object {
     let checkup = board.checkup_for_page(now);
     let report = checkup.map(|checkup| checkup.report.as_ref());
-    let examined = report.and_then(Result::ok).into_iter().flat_map(|report| &report.servers);
-    let failures = examined.filter_map(|server| server.trouble.as_ref());
+
     status(board, now)
-        .with("doctor", report.and_then(Result::ok).map(doctor_json))
-        .objects("doctor_causes", failures.map(trouble::of_server))
+        .with("doctor", report.and_then(Result::ok).map(|it| doctor_json(it, with_phrases)))
         .with("doctor_age_ms", checkup.map(|checkup| ago(checkup.began, now)))
         .with("doctor_error", report.and_then(Result::err).map(String::as_str))
+}
+
+/// Appends what the page needs to word a finding in another language.
+fn with_phrases(finding: &Finding, object: Object) -> Object {
+    object
+        .with("meaning_phrase", trouble::of_phrase(&finding.meaning_phrase))
+        .with("remedy_phrase", trouble::of_phrase(&finding.remedy_phrase))
 }
 
 /// Returns the JSON members that every answer has, such as the dashboard's status.
@@ -146,6 +154,7 @@ fn of_details((name, lock): Row<'_>, now: Instant) -> Object {
         with_terms(of_holder(&one.holder).with("ttl_ms", left), one.share)
     });
     of_row((name, lock), now)
+        .with("renewed_within_ms", lock.renewed_after().map(|earliest| ago(earliest, now)))
         .with("argument", key_argument::of(name))
         .with("fence", fence_of_holder(inspection).map(FencingToken::get))
         .objects("causes", causes(&lock.sample))

@@ -16,12 +16,14 @@ pub(super) const ASSETS: &[(&str, &str, &str)] = &[
     ("/main.js", SCRIPT, include_str!("assets/main.js")),
     ("/preferences.js", SCRIPT, include_str!("assets/preferences.js")),
     ("/route.js", SCRIPT, include_str!("assets/route.js")),
+    ("/scroll.js", SCRIPT, include_str!("assets/scroll.js")),
     ("/servers.js", SCRIPT, include_str!("assets/servers.js")),
     ("/status.js", SCRIPT, include_str!("assets/status.js")),
     ("/table.js", SCRIPT, include_str!("assets/table.js")),
     ("/timeline.js", SCRIPT, include_str!("assets/timeline.js")),
-    ("/zh-causes.js", SCRIPT, include_str!("assets/zh-causes.js")),
     ("/zh-doctor.js", SCRIPT, include_str!("assets/zh-doctor.js")),
+    ("/zh-failures.js", SCRIPT, include_str!("assets/zh-failures.js")),
+    ("/zh-phrases.js", SCRIPT, include_str!("assets/zh-phrases.js")),
     ("/zh.js", SCRIPT, include_str!("assets/zh.js")),
 ];
 

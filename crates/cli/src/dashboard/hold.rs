@@ -113,6 +113,11 @@ impl Hold {
         }
     }
 
+    /// The earliest time at which the last renewal may have happened; `None` if none was seen.
+    pub(super) const fn renewed_after(&self) -> Option<Instant> {
+        self.renewed_after
+    }
+
     pub(super) fn state(&self) -> LockState {
         // A holder renews when a third of its TTL has passed. So if less than half is left, a
         // renewal is overdue.

@@ -10,7 +10,10 @@ use tenure::HolderLabel;
 use tenure_core::Shown;
 
 use super::{hold::LockState, watched::Watched};
-use crate::judgement::{Job, JobSchedule, Outcome};
+use crate::{
+    args::hex_bytes,
+    judgement::{Job, JobSchedule, Outcome},
+};
 
 /// A lock with its key, which lacks the dashboard's prefix.
 pub(super) type Row<'a> = (&'a [u8], &'a Watched);
@@ -26,6 +29,8 @@ pub(super) struct TableQuery {
     is_descending: bool,
     pub(super) offset: usize,
     pub(super) limit: usize,
+    /// The key of a lock whose row the page looks for.
+    sought: Option<Vec<u8>>,
 }
 
 /// A filter that selects locks by something other than their `LockState`, such as being overloaded.
@@ -76,6 +81,7 @@ impl TableQuery {
         let Ok(limit @ ..=1_000) = value("limit").map_or(Ok(200), str::parse) else {
             return Err("limit is not a number from 0 to 1000");
         };
+        let sought = value("find").map(hex_bytes).transpose();
         Ok(Self {
             filter: value("filter").unwrap_or_default().trim().to_lowercase(),
             state,
@@ -84,6 +90,7 @@ impl TableQuery {
             is_descending,
             offset: offset.map_err(|_| "offset is not a number")?,
             limit,
+            sought: sought.map_err(|_| "find is not a key in hex")?,
         })
     }
 
@@ -102,15 +109,24 @@ impl TableQuery {
         rows
     }
 
-    fn matches(&self, (key, lock): Row<'_>) -> bool {
+    /// The index of the lock that the page looks for, if it is among these rows.
+    pub(super) fn position_in(&self, rows: &[Row<'_>]) -> Option<usize> {
+        let sought = self.sought.as_deref()?;
+        rows.iter().position(|(key, _)| *key == sought)
+    }
+
+    /// Whether the row's key or one of its labels contains the text of the filter.
+    pub(super) fn has_text(&self, (key, lock): Row<'_>) -> bool {
         let contains = |text: String| text.to_lowercase().contains(&self.filter);
-        let has_text = || {
-            contains(Shown::new(key).at_most(usize::MAX).to_string())
-                || lock.labels().any(|label| contains(label.to_string()))
-        };
+        self.filter.is_empty()
+            || contains(Shown::new(key).at_most(usize::MAX).to_string())
+            || lock.labels().any(|label| contains(label.to_string()))
+    }
+
+    fn matches(&self, (key, lock): Row<'_>) -> bool {
         self.state.is_none_or(|state| Some(state) == lock.lasting_state())
             && self.group.is_none_or(|has| has(lock))
-            && (self.filter.is_empty() || has_text())
+            && self.has_text((key, lock))
     }
 }
 

@@ -1,8 +1,11 @@
 //! Why locks cannot be read or acquired, in parts that the page can put into its own language.
 
-use std::{error::Error as _, time::Duration};
+use std::time::Duration;
 
-use tenure::error::{ListError, NodeError};
+use tenure::{
+    doctor::{Part, Phrase},
+    error::{ListError, NodeError},
+};
 use tenure_core::FenceFault;
 
 use super::obstacle::Obstacle;
@@ -33,31 +36,34 @@ impl Trouble {
                 errors.iter().map(of_server).collect()
             }
             Self::Failed(_) => Vec::new(),
-            Self::Silence(_) => vec![cause("Silence", None, None)],
+            Self::Silence(_) => vec![without_parts("silence")],
         }
     }
 }
 
-/// Describes the failure of one server. `summary` is how English texts that quote the failure
-/// begin.
 pub(super) fn of_server(error: &NodeError) -> Object {
-    let kind = format!("{:?}", error.kind());
-    cause(&kind, Some(error.node()), error.source().map(chain))
-        .with("is_store", error.is_store())
-        .with("summary", error.to_string())
+    of_phrase(&Phrase::from(error))
 }
 
 pub(super) fn of_obstacle(obstacle: &Obstacle) -> Object {
-    let kind = match obstacle {
-        Obstacle::Data(_) => "DataAtKey",
-        Obstacle::Fault(FenceFault::Queue) => "DataAtQueueKey",
-        Obstacle::Fault(FenceFault::Exhausted) => "NoFencingTokenLeft",
-        Obstacle::Fault(_) => "DataAtFenceKey",
-    };
-    cause(kind, None, None)
+    without_parts(match obstacle {
+        Obstacle::Data(_) => "data_at_key",
+        Obstacle::Fault(FenceFault::Queue) => "data_at_queue_key",
+        Obstacle::Fault(FenceFault::Exhausted) => "no_fencing_token_left",
+        Obstacle::Fault(_) => "data_at_fence_key",
+    })
 }
 
-/// `words` are those of the server or the system, which the page quotes and does not translate.
-fn cause(kind: &str, node: Option<&str>, words: Option<String>) -> Object {
-    Object::new().with("kind", kind).with("node", node).with("words", words)
+/// The ID of a phrase, and its parts by their names. A part is a string, or another phrase.
+pub(super) fn of_phrase(phrase: &Phrase) -> Object {
+    let parts = phrase.parts().iter().fold(Object::new(), |all, (name, part)| match part {
+        Part::Phrase(inner) => all.with(name, of_phrase(inner)),
+        verbatim => all.with(name, verbatim.to_string()),
+    });
+    Object::new().with("id", phrase.id()).with("parts", parts)
+}
+
+/// A phrase that only the dashboard uses.
+fn without_parts(id: &str) -> Object {
+    Object::new().with("id", id).with("parts", Object::new())
 }

@@ -243,6 +243,11 @@ impl Watched {
         if self.activity().is_changing_hands { Duration::ZERO } else { self.age(now) }
     }
 
+    /// The earliest time at which the holder may have last renewed; `None` if no renewal was seen.
+    pub(super) fn renewed_after(&self) -> Option<Instant> {
+        self.hold.as_ref()?.renewed_after()
+    }
+
     pub(super) fn held_for(&self, now: Instant) -> Option<Duration> {
         Some(self.sample.inspection.held_for()? + self.advance(now))
     }

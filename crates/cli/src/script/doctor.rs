@@ -31,7 +31,12 @@ pub(crate) fn doctor(wanted: &DoctorArgs) -> Result<u8, Failure> {
         InspectError::Config { error, .. } => of_config(&error),
         error => indeterminate("cannot examine the servers", &error),
     })?;
-    show(&if wanted.trial.json { json(&report).line() } else { format!("{report}\n") })?;
+    let text = if wanted.trial.json {
+        json(&report, |_, object| object).line()
+    } else {
+        format!("{report}\n")
+    };
+    show(&text)?;
     match report.verdict() {
         Verdict::Unavailable => Err(unavailable(&report, wanted)),
         _ if report.findings.is_empty() => Ok(0),
@@ -49,8 +54,9 @@ fn unavailable(report: &Report, wanted: &DoctorArgs) -> Failure {
     failure
 }
 
-/// The report, as `--json` prints it.
-pub(crate) fn json(report: &Report) -> Object {
+/// The report, as `--json` prints it. `extend` may add members to the object of each finding.
+pub(crate) fn json(report: &Report, extend: fn(&Finding, Object) -> Object) -> Object {
+    let extended = |found| extend(found, finding(found));
     let guarantee = Object::new()
         .with("id", report.guarantee.id())
         .with("exclusion", report.guarantee.exclusion())
@@ -64,8 +70,8 @@ pub(crate) fn json(report: &Report) -> Object {
         .objects("servers", report.servers.iter().map(server))
         .objects("replicas", report.replicas.iter().map(member))
         .objects("sentinels", report.sentinels.iter().map(member))
-        .objects("findings", report.findings.iter().map(finding))
-        .objects("unknowns", report.unknowns.iter().map(finding))
+        .objects("findings", report.findings.iter().map(extended))
+        .objects("unknowns", report.unknowns.iter().map(extended))
 }
 
 fn crash(crash: Crash) -> Object {

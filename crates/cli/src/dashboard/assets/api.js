@@ -4,19 +4,16 @@
 /** @import { Route } from "./route.js" */
 
 /**
- * @typedef {object} Cause One part of an English explanation, for the other languages.
- * @property {string} kind
- * @property {string | null} node the server that has failed
- * @property {string | null} words what the server or the system said
- * @property {boolean} [is_store]
- * @property {string} [summary] how an English text that quotes the server's failure begins
+ * @typedef {object} Phrase A text in parts, from which the page words it in another language.
+ * @property {string} id
+ * @property {{ [name: string]: Phrase | string }} parts
  */
 
 /**
  * @typedef {object} Envelope What every answer has.
  * @property {"starting" | "live" | "partial" | "down"} status "partial" if only some locks are known
  * @property {string | null} error
- * @property {Cause[]} causes those of `error`
+ * @property {Phrase[]} causes those of `error`
  * @property {number | null} down_ms
  * @property {number} interval_ms
  * @property {boolean} scanning
@@ -96,10 +93,13 @@
 /**
  * @typedef {Envelope & {
  *   counts: Counts | null,
+ *   filtered_counts: Counts | null,
  *   truncated: boolean,
  *   matched: number,
+ *   position: number | null,
  *   locks: Lock[],
- * }} Locks
+ * }} Locks `filtered_counts` follow the text of the filter. `position` is the index of the open
+ *   lock among the matched rows.
  */
 
 /**
@@ -112,7 +112,8 @@
 /**
  * @typedef {Lock & {
  *   argument: string,
- *   causes: Cause[],
+ *   causes: Phrase[],
+ *   renewed_within_ms: number | null,
  *   fence: number | null,
  *   waiters: (Claim & { waiting_ms: number | null })[],
  *   shares: (Claim & { ttl_ms: number })[],
@@ -146,7 +147,8 @@
  * @property {string | null} node
  * @property {string} meaning
  * @property {string} remedy
- * @property {Record<string, string | number>} figures
+ * @property {Phrase} meaning_phrase
+ * @property {Phrase} remedy_phrase
  */
 
 /**
@@ -156,6 +158,8 @@
  * @property {string | null} version
  * @property {string | null} level
  * @property {number | null} replicas
+ * @property {string[] | null} counted_replicas `null` with `?replicas=N`, or without a trial
+ * @property {number | null} confirmation_us
  * @property {number | null} clock_offset_ms
  * @property {number | null} used_memory
  * @property {number | null} fence_keys
@@ -181,7 +185,6 @@
  * @typedef {Envelope & {
  *   deployment: string | null,
  *   doctor: Report | null,
- *   doctor_causes: Cause[],
  *   doctor_age_ms: number | null,
  *   doctor_error: string | null,
  * }} Servers
@@ -219,6 +222,7 @@ export async function fetchSample(route) {
     order: route.order,
     offset: String((Number(route.page) - 1) * PAGE_SIZE),
     limit: String(PAGE_SIZE),
+    find: route.lock,
   };
   const [locks, servers, detail] = await Promise.all([
     get("api/locks", rows),

@@ -74,6 +74,7 @@ function present(lock) {
       { id: "state", "data-tone": lock.state },
       badge(lock.state, texts.states[lock.state]),
       texts.stateMeanings[lock.state],
+      lastRenewal(lock),
     ),
     lock.reason !== null &&
       html("p", { id: "reason" }, errorMessage(texts.reason(lock.reason, lock.causes))),
@@ -93,6 +94,18 @@ function present(lock) {
     section("last-run", texts.columns.last_run, lastRunFacts(lock)),
     section("schedule", texts.columns.schedule, scheduleFacts(lock)),
   ];
+}
+
+/**
+ * Says when the lease was last renewed. That is all that is known about its holder, who may have
+ * died right afterwards.
+ * @param {WholeLock} lock
+ */
+function lastRenewal({ state, renewed_within_ms: ms }) {
+  if (ms === null || state === "unknown") {
+    return null;
+  }
+  return texts.renewedWithin(duration(Math.ceil(ms / 1000) * 1000));
 }
 
 /**

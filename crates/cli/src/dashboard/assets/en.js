@@ -1,6 +1,6 @@
 // The texts in English. TypeScript checks that each other language has all of them.
 
-/** @import { Cause, Crash, Finding, Guarantee } from "./api.js" */
+/** @import { Crash, Finding, Guarantee, Phrase } from "./api.js" */
 
 export const en = {
   language: "en",
@@ -9,6 +9,8 @@ export const en = {
   dark: "Dark",
   views: { locks: "Locks", jobs: "Jobs", servers: "Servers" },
   units: { ms: "ms", s: "s", m: "m", h: "h", d: "d" },
+  // The unit of minutes that no seconds follow.
+  wholeMinutes: "m",
   ago: (/** @type {string} */ time) => `${time} ago`,
   dueIn: (/** @type {string} */ time) => `in ${time}`,
 
@@ -16,6 +18,8 @@ export const en = {
     starting: "Connecting…",
     live: "Live",
     partial: "Partly unknown",
+    refusing: "No locks granted",
+    refusing_some: "Some locks not granted",
     down: "Server unavailable",
     gone: "Dashboard unreachable",
   },
@@ -25,6 +29,17 @@ export const en = {
       meaning:
         "Locks on the servers named below may still be held. The table marks them “Unknown” or " +
         "lacks them. Its other rows are current.",
+    },
+    refusing: {
+      title: "No lock can be acquired",
+      meaning:
+        "The locks can be read, but a trial lock has failed. So even a lock that is marked “Free” " +
+        "cannot be acquired.",
+    },
+    refusing_some: {
+      title: "Some locks cannot be acquired",
+      meaning:
+        "A trial lock has failed at a shard, so its locks cannot be acquired even if they are free.",
     },
     down: {
       title: "The server is unavailable",
@@ -42,7 +57,7 @@ export const en = {
     network: "The connection failed.",
   },
   httpStatus: (/** @type {number} */ status) => `The answer had the HTTP status ${status}.`,
-  /** @type {(english: string, causes: Cause[]) => string} */
+  /** @type {(english: string, causes: Phrase[]) => string} */
   reason: (english) => english,
   downFor: (/** @type {string} */ time) => `This began ${time} ago. `,
   retrying: "This page keeps trying.",
@@ -100,7 +115,7 @@ export const en = {
     leader: "The holder has won an election, and keeps the lock for its whole term.",
     no_leader: "This election has no leader. If it is no longer in use, run “tenure retire”.",
     in_use: "The lock changes hands faster than it is sampled. The details show only one moment.",
-    renewing: "The holder is alive and renews its lease.",
+    renewing: "The holder has renewed its lease, and the next renewal is not overdue.",
     expiring: "No renewal came: the holder is dead, or does not renew. The lock ends with its TTL.",
     no_expiry: "The key has no TTL. It may be data, such as a counter: find out what wrote it.",
     undecided: "The lock is held. The samples do not show yet whether its holder still renews it.",
@@ -109,6 +124,7 @@ export const en = {
     blocked: "Nobody holds the lock, but it cannot be acquired.",
     unknown: "The lock may be held or free.",
   },
+  renewedWithin: (/** @type {string} */ time) => ` It was last renewed at most ${time} ago.`,
   noLabel: "(no label)",
   foreignHolder: "another library",
   /** @type {(count: number, kind?: string) => string} */
@@ -219,10 +235,15 @@ export const en = {
     "Version",
     "Level",
     "Replicas",
+    "Writes wait for",
     "Clock offset",
     "Memory",
     "Fence keys",
   ],
+  noReplica: "No replica",
+  fixedReplicas: "As many as the address says",
+  confirmedIn: (/** @type {string} */ time) => `confirmed in ${time}`,
+  unconfirmed: "No replica confirms writes, so none of this holds over a failover.",
   yes: "Yes",
   no: "No",
   // The report is in English already.
@@ -230,6 +251,6 @@ export const en = {
   guarantee: (guarantee) => guarantee,
   /** @type {(crash: Crash) => string} */
   crash: (crash) => crash.meaning,
-  /** @type {(finding: Finding, causes: Cause[]) => { meaning: string, remedy: string }} */
+  /** @type {(finding: Finding) => { meaning: string, remedy: string }} */
   finding: (finding) => finding,
 };

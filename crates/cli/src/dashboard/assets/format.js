@@ -51,12 +51,12 @@ export function interval(ms) {
  * @param {number} ms
  */
 export function period(ms) {
-  const { d, h, m, s } = texts.units;
+  const { d, h, s } = texts.units;
   /** @type {[number, string][]} */
   const units = [
     [86_400_000, d],
     [3_600_000, h],
-    [60_000, m],
+    [60_000, texts.wholeMinutes],
     [1000, s],
   ];
   for (const [size, unit] of units) {

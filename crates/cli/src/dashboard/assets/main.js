@@ -7,10 +7,12 @@ import { html, update } from "./dom.js";
 import { onKey } from "./keyboard.js";
 import * as preferences from "./preferences.js";
 import { current, link, tableOf } from "./route.js";
+import { scrollToOpenRow, scrollToTop } from "./scroll.js";
 import { servers } from "./servers.js";
-import { header, outage, statusOf } from "./status.js";
+import { header, learn, outage, statusOf } from "./status.js";
 import { filters, footer, table } from "./table.js";
 
+/** @import { Locks } from "./api.js" */
 /** @import { Route } from "./route.js" */
 /** @import { Knowledge } from "./status.js" */
 
@@ -20,10 +22,13 @@ const POLL_MS = 500;
 let answered = current();
 
 /** @type {Knowledge} */
-let knowledge = { sample: null, failure: null, deployment: null };
+let knowledge = { sample: null, failure: null, deployment: null, refusal: null };
 
 /** Counts the requests, so that a late answer does not replace a newer one. */
 let requests = 0;
+
+/** Whether the row of the open lock has yet to be brought into view. */
+let seeksRow = answered.lock !== "";
 
 let timer = 0;
 
@@ -33,6 +38,7 @@ async function refresh() {
   // A hidden page does not poll, so mark its content as stale until the next answer.
   if (document.hidden) {
     document.body.classList.add("stale");
+    knowledge.refusal = null;
     return;
   }
   const route = current();
@@ -44,18 +50,36 @@ async function refresh() {
     return;
   }
   timer = setTimeout(refresh, POLL_MS);
-  const matched = answer.sample?.locks.matched;
-  if (matched && answer.sample?.locks.locks.length === 0) {
-    // The table has shrunk and this page no longer exists, so go to the last page.
-    location.replace(link(route, { page: String(Math.ceil(matched / PAGE_SIZE)) }));
+  seeksRow ||= route.lock !== answered.lock;
+  const page = answer.sample ? pageToShow(route, answer.sample.locks) : route.page;
+  if (page !== route.page) {
+    location.replace(link(route, { page }));
     return;
   }
-  knowledge = { ...answer, deployment: answer.sample?.servers.deployment ?? knowledge.deployment };
+  knowledge = learn(knowledge, answer);
   const before = answered;
   answered = route;
   draw();
   document.body.classList.remove("stale");
+  scrollToTop(before, route);
+  if (seeksRow) {
+    // The row may still come as long as the first search for locks is under way.
+    seeksRow = !scrollToOpenRow() && answer.sample?.locks.scanning !== false;
+  }
   moveFocus(before, route);
+}
+
+/**
+ * Returns the page of the table that has the row which is sought. Otherwise returns that of the
+ * route, or the last one if the table has shrunk.
+ * @param {Route} route
+ * @param {Locks} answer
+ */
+function pageToShow(route, { locks, matched, position }) {
+  if (seeksRow && position !== null) {
+    return String(Math.floor(position / PAGE_SIZE) + 1);
+  }
+  return matched > 0 && locks.length === 0 ? String(Math.ceil(matched / PAGE_SIZE)) : route.page;
 }
 
 function draw() {
@@ -89,7 +113,7 @@ function tableView(route) {
   // would appear under the wrong headings.
   const isOfThisTable = tableOf(answered.view) === tableOf(route.view);
   return [
-    filters(route, known?.counts ?? null),
+    filters(route, known?.filtered_counts ?? null),
     html(
       "div",
       { id: "panes" },
@@ -107,14 +131,11 @@ function serversView() {
 
 /**
  * Moves the focus to the top of a lock's detail pane when it opens, and back to the lock's row when
- * it closes. Scrolls to the table when the page number changes.
+ * it closes.
  * @param {Route} before
  * @param {Route} route
  */
 function moveFocus(before, route) {
-  if (route.page !== before.page) {
-    document.querySelector("#locks table")?.scrollIntoView();
-  }
   if (route.lock === before.lock) {
     return;
   }

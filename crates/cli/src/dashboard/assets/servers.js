@@ -4,14 +4,20 @@ import { facts, html } from "./dom.js";
 import { NONE, badge, count, duration, errorMessage, mebibytes, name, withCode } from "./format.js";
 import { texts } from "./preferences.js";
 
-/** @import { Cause, Finding, Report, Server, Servers } from "./api.js" */
+/** @import { Finding, Report, Server, Servers } from "./api.js" */
+
+/**
+ * The guarantees of a server whose writes wait for no replica. They name no failover, so they would
+ * read like an improvement when the last replica has gone.
+ */
+const UNREPLICATED = ["server", "durable_server"];
 
 /** @param {Servers} answer */
 export function servers(answer) {
   const {
     doctor: report,
     doctor_age_ms: ageMs,
-    doctor_causes: causes,
+
     doctor_error: error,
   } = answer;
   if (report === null) {
@@ -21,7 +27,7 @@ export function servers(answer) {
         : [texts.notExamined, errorMessage(texts.reason(error, []))];
     return html("p", { class: "empty" }, ...words);
   }
-  const findings = [...report.findings, ...report.unknowns].map((found) => finding(found, causes));
+  const findings = [...report.findings, ...report.unknowns].map(finding);
   return html(
     "div",
     { id: "servers" },
@@ -47,16 +53,15 @@ function summary(report, ageMs) {
       [texts.numbers, guarantee.numbers],
       [texts.inACrash, report.crash ? texts.crash(report.crash) : NONE],
     ]),
+    UNREPLICATED.includes(report.guarantee.id) &&
+      html("p", { id: "unconfirmed" }, texts.unconfirmed),
     html("p", { class: "note" }, texts.examined(duration(ageMs), duration(report.ttl_ms))),
   );
 }
 
-/**
- * @param {Finding} found
- * @param {Cause[]} causes
- */
-function finding(found, causes) {
-  const { meaning, remedy } = texts.finding(found, causes);
+/** @param {Finding} found */
+function finding(found) {
+  const { meaning, remedy } = texts.finding(found);
   return html(
     "li",
     {},
@@ -95,11 +100,31 @@ function row(server) {
     server.version ?? NONE,
     server.level ?? NONE,
     count(server.replicas),
+    confirmers(server),
     offsetMs === null ? NONE : `${offsetMs < 0 ? "−" : "+"}${duration(Math.abs(offsetMs))}`,
     mebibytes(server.used_memory),
     count(server.fence_keys),
   ];
-  return html("tr", {}, ...cells.map((cell) => html("td", {}, cell)));
+  const labelled = texts.serverColumns.map((label, index) =>
+    html("td", { "data-label": label }, cells[index] ?? NONE),
+  );
+  return html("tr", {}, ...labelled);
+}
+
+/**
+ * The replicas that must confirm a server's writes, and how long they took.
+ * @param {Server} server
+ */
+function confirmers({ counted_replicas: counted, confirmation_us: us }) {
+  if (counted === null && us === null) {
+    return NONE;
+  }
+  if (counted?.length === 0) {
+    return texts.noReplica;
+  }
+  const took = us !== null && texts.confirmedIn(`${(us / 1000).toFixed(1)}${texts.units.ms}`);
+  const replicas = counted?.map(name) ?? [texts.fixedReplicas];
+  return html("span", { class: "parts" }, ...replicas, html("span", { class: "note" }, took));
 }
 
 /** @param {Server} server */

@@ -1,11 +1,11 @@
-// The page's header, and the notice that says when its data is not current.
+// The page's header, and the notice that says when its data is not current, or locks have stopped.
 
 import { html } from "./dom.js";
 import { badge, count, duration, errorMessage, name } from "./format.js";
 import { isDark, texts } from "./preferences.js";
 import { STATES, link, tableOf } from "./route.js";
 
-/** @import { Counts, Failure, Sample } from "./api.js" */
+/** @import { Counts, Failure, Report, Sample } from "./api.js" */
 /** @import { Child } from "./dom.js" */
 /** @import { Route } from "./route.js" */
 
@@ -14,11 +14,42 @@ import { STATES, link, tableOf } from "./route.js";
  * @property {Sample | null} sample
  * @property {Failure | null} failure why the dashboard did not answer
  * @property {string | null} deployment its name, which stays when the dashboard is gone
+ * @property {ReturnType<typeof refusalIn>} refusal which locks the latest run of `doctor` was refused
  */
 
+/**
+ * Returns what the page knows after an answer or a failure.
+ * @param {Knowledge} before
+ * @param {Pick<Knowledge, "sample" | "failure">} answer
+ * @returns {Knowledge}
+ */
+export function learn(before, answer) {
+  const servers = answer.sample?.servers;
+  // A report is withdrawn while the next one is late, which is no sign that locks work again.
+  const refusal = servers?.doctor ? refusalIn(servers.doctor) : before.refusal;
+  return {
+    ...answer,
+    deployment: servers?.deployment ?? before.deployment,
+    refusal: servers?.status === "live" ? refusal : null,
+  };
+}
+
+/**
+ * Returns the status for servers that grant no locks, or none of some shard. A quorum needs only a
+ * majority of its servers.
+ * @param {Report} report
+ */
+function refusalIn({ verdict, setup, servers }) {
+  if (verdict === "unavailable") {
+    return "refusing";
+  }
+  const hasStoppedShard = setup === "cluster" && servers.some((it) => it.grants_locks === false);
+  return hasStoppedShard ? "refusing_some" : null;
+}
+
 /** @param {Knowledge} knowledge */
-export function statusOf({ sample, failure }) {
-  return failure === null ? (sample?.locks.status ?? "starting") : "gone";
+export function statusOf({ sample, failure, refusal }) {
+  return failure === null ? (refusal ?? sample?.locks.status ?? "starting") : "gone";
 }
 
 /**
@@ -89,7 +120,7 @@ function mark(trouble, counts) {
 }
 
 /**
- * Returns the notice that says which data is unknown and why, or `null` if the status is "live".
+ * Returns the notice that says what does not work and why, or `null` if the status is "live".
  * @param {Route} route
  * @param {Knowledge} knowledge
  */

@@ -48,7 +48,7 @@ const RARE = [
 /**
  * The filter by text and by state.
  * @param {Route} route
- * @param {Locks["counts"]} counts
+ * @param {Locks["counts"]} counts those of the locks that have the text
  */
 export function filters(route, counts) {
   /** @type {(state: string, word: Child, number: number | null) => Element} */

@@ -1,7 +1,6 @@
 // The texts in Chinese.
 
-import { reason, withChineseReason } from "./zh-causes.js";
-import { crash, finding, guarantee } from "./zh-doctor.js";
+import { crash, finding, guarantee, reason } from "./zh-doctor.js";
 
 /** @type {typeof import("./en.js").en} */
 export const zh = {
@@ -11,6 +10,7 @@ export const zh = {
   dark: "深色",
   views: { locks: "锁", jobs: "任务", servers: "服务器" },
   units: { ms: " 毫秒", s: " 秒", m: " 分", h: " 小时", d: " 天" },
+  wholeMinutes: " 分钟",
   ago: (time) => `${time}前`,
   dueIn: (time) => `${time}后`,
 
@@ -18,6 +18,8 @@ export const zh = {
     starting: "正在连接…",
     live: "实时",
     partial: "部分未知",
+    refusing: "无法加锁",
+    refusing_some: "部分无法加锁",
     down: "服务器不可用",
     gone: "仪表盘无法访问",
   },
@@ -27,10 +29,15 @@ export const zh = {
       meaning:
         "下列服务器上的锁和任务会标为“未知”或不在列表中，它们可能仍被持有。其余内容是实时的。",
     },
-    down: {
-      title: "服务器不可用",
-      meaning: "锁的状态未知，它们可能仍被持有。",
+    refusing: {
+      title: "目前无法加锁",
+      meaning: "锁的状态可以读取，但试加锁失败了，所以显示为“空闲”的锁同样无法获取。",
     },
+    refusing_some: {
+      title: "部分锁无法获取",
+      meaning: "有分片上的试加锁失败了，所以它的锁即使空闲也无法获取。",
+    },
+    down: { title: "服务器不可用", meaning: "锁的状态未知，它们可能仍被持有。" },
     gone: {
       title: "仪表盘没有响应",
       meaning: "这不代表锁或服务器出了问题。请检查 tenure dashboard 是否仍在运行、网络是否通畅。",
@@ -87,7 +94,7 @@ export const zh = {
     leader: "持有者赢得了选举，会在整个任期内持有这把锁。",
     no_leader: "这个选举当前没有 leader。如果它已不再使用，请运行 tenure retire。",
     in_use: "这把锁易手的速度比采样还快，以下详情只反映某一瞬间。",
-    renewing: "持有者仍在运行，并且在按时续期。",
+    renewing: "持有者续期过，下一次续期尚未逾期。",
     expiring: "没有观察到续期：持有者已经退出，或者本来就不续期。TTL 耗尽后，锁会自动释放。",
     no_expiry: "这个 key 没有 TTL，可能是计数器之类的业务数据。请先查明是谁写入的。",
     undecided: "锁已被持有。现有的采样还不足以判断持有者是否仍在续期。",
@@ -96,6 +103,7 @@ export const zh = {
     blocked: "没有人持有这把锁，但它无法被获取。",
     unknown: "这把锁可能被持有，也可能空闲。",
   },
+  renewedWithin: (time) => `上次续期距今不超过 ${time}。`,
   noLabel: "（无标签）",
   foreignHolder: "其他库的客户端",
   holders: (count, kind) => {
@@ -198,13 +206,18 @@ export const zh = {
     "版本",
     "级别",
     "副本数",
+    "写入需等待",
     "时钟偏差",
     "内存",
     "Fence key 数",
   ],
+  noReplica: "不等待副本",
+  fixedReplicas: "地址中指定数量的副本",
+  confirmedIn: (time) => `确认耗时 ${time}`,
+  unconfirmed: "没有副本确认写入，所以发生故障转移时，上述保证不成立。",
   yes: "是",
   no: "否",
   guarantee,
   crash,
-  finding: (english, causes) => finding(withChineseReason(english, causes)),
+  finding,
 };

@@ -29,6 +29,12 @@ pub(super) struct Browser {
 
 impl Browser {
     pub(super) fn start() -> Self {
+        // The driver picks a free port of IPv6, and gives up if that of IPv4 is taken.
+        let browser = (0..5).find_map(|_| Self::start_if_port_is_free());
+        browser.unwrap_or_else(|| panic!("chromedriver finds no free port"))
+    }
+
+    fn start_if_port_is_free() -> Option<Self> {
         let home = TempDir::new();
         let log = home.path().join("log");
         let output = File::create(&log).unwrap();
@@ -49,16 +55,17 @@ impl Browser {
         };
         let mut port = None;
         eventually(PATIENCE, "chromedriver listens", || {
-            let said = fs::read_to_string(&log).unwrap();
             let has_ended = browser.driver.has_ended();
-            assert!(!has_ended, "{said}\n`cargo xtask rust --install` installs chromedriver");
+            let said = fs::read_to_string(&log).unwrap();
+            let is_broken = has_ended && !said.contains("port not available");
+            assert!(!is_broken, "{said}\n`cargo xtask rust --install` installs chromedriver");
             port = port_in(&said);
-            port.is_some()
+            has_ended || port.is_some()
         });
-        browser.session = format!("http://127.0.0.1:{}/session", port.unwrap());
+        browser.session = format!("http://127.0.0.1:{}/session", port?);
         let session = browser.post("", &capabilities());
         browser.session += &format!("/{}", session["sessionId"].as_str().unwrap());
-        browser
+        Some(browser)
     }
 
     pub(super) fn open(&self, url: &str) {
@@ -86,6 +93,33 @@ impl Browser {
     pub(super) fn texts(&self, selector: &str) -> Vec<String> {
         let all = format!("[...document.querySelectorAll({})]", json!(selector));
         serde_json::from_value(self.evaluate(&format!("{all}.map((e) => e.innerText)"))).unwrap()
+    }
+
+    /// The text of each matching element, without that of the descendants that match `left_out`.
+    pub(super) fn text_without(&self, selector: &str, left_out: &str) -> Vec<String> {
+        let texts = self.evaluate(&format!(
+            "[...document.querySelectorAll({})].map((element) => {{
+                const copy = element.cloneNode(true);
+                copy.querySelectorAll({}).forEach((it) => it.replaceWith('…'));
+                return copy.textContent;
+            }})",
+            json!(selector),
+            json!(left_out)
+        ));
+        serde_json::from_value(texts).unwrap()
+    }
+
+    /// The texts of the matching elements that are too narrow for them, or reach beyond the screen.
+    #[track_caller]
+    pub(super) fn cut_off(&self, selector: &str) -> Value {
+        self.first_texts(selector);
+        self.evaluate(&format!(
+            "[...document.querySelectorAll({})]
+                .filter((it) => it.scrollWidth > it.clientWidth
+                    || it.getBoundingClientRect().right > innerWidth)
+                .map((it) => it.innerText)",
+            json!(selector)
+        ))
     }
 
     /// Waits until the matching elements have exactly these texts.

@@ -94,3 +94,30 @@ fn a_phone_shows_the_zone_of_each_time_and_the_details_from_their_top() {
         assert!(!browser.is_on_screen("#detail"), "{key}");
     }
 }
+
+#[cfg(feature = "cron")]
+#[test]
+#[ignore = "needs Chromium and ChromeDriver"]
+fn no_schedule_is_cut_off_and_a_period_has_its_whole_unit() {
+    let _alone = alone();
+    let server = Server::start(ServerKind::Redis70);
+    for (key, zone) in [("a", "America/Los_Angeles"), ("b", "America/Argentina/Buenos_Aires")] {
+        let line = format!("once --force --cron @yearly --tz {zone} {key} true");
+        at(&server.url(), &line).run().code(0);
+    }
+    at(&server.url(), "once --every 1m c true").run().code(0);
+    let dashboard = Dashboard::start(&server);
+    let browser = Browser::start();
+    browser.open(&format!("{}#view=jobs", dashboard.url));
+    browser.shows(KEYS, &["a", "b", "c"]);
+    for period in ["about every 1m", "约每 1 分钟一次"] {
+        browser.mentions("td[data-column=schedule]", period);
+        for width in [390, 844, 1280] {
+            browser.set_width(width);
+            // The label of a host may be of any length, and has its whole text as a title.
+            let cut = browser.cut_off("#locks td:not([data-column=ran_by])");
+            assert_eq!(cut, json!([]), "at {width} px");
+        }
+        browser.click("#language");
+    }
+}

@@ -40,6 +40,32 @@ fn a_holder_that_died_while_nobody_looked_is_not_called_alive() {
 
 #[test]
 #[ignore = "needs Chromium and ChromeDriver"]
+fn the_details_say_how_old_the_last_renewal_is_and_not_that_its_holder_lives() {
+    let _alone = alone();
+    let server = Server::start(ServerKind::Redis70);
+    let token = acquire(&server, "a", "me", "60s");
+    let dashboard = Dashboard::start(&server);
+    let browser = Browser::start();
+    browser.open(&format!("{}#lock=61", dashboard.url));
+    browser.shows("#state .badge", &["Too early to tell"]);
+    assert!(!browser.texts("#state").concat().contains("last renewed"));
+
+    // The holder renews once, and is gone.
+    at(&server.url(), &format!("extend --token {token} --ttl 120s a")).run().code(0);
+    browser.shows("#state .badge", &["Renewing"]);
+    let age_s = |texts: &[String]| -> u64 {
+        assert!(!texts[0].contains("alive"), "{texts:?}");
+        let (_, age) = texts[0].split_once("last renewed at most ").unwrap();
+        age.strip_suffix("s ago.").unwrap().parse().unwrap()
+    };
+    let first_s = age_s(&browser.texts("#state"));
+    browser.until("#state", |texts| age_s(texts) > first_s);
+    browser.click("#language");
+    browser.mentions("#state", "上次续期距今不超过 ");
+}
+
+#[test]
+#[ignore = "needs Chromium and ChromeDriver"]
 fn a_free_lock_with_an_overwritten_key_is_blocked() {
     let _alone = alone();
     let server = Server::start(ServerKind::Redis70);

@@ -5,7 +5,11 @@ mod chinese;
 mod driver;
 mod jobs;
 mod locks;
+mod navigation;
+mod replicas;
 mod servers;
+mod translations;
+mod wordings;
 
 use std::{
     env,
@@ -124,7 +128,7 @@ fn read_the_findings_in_both_languages(browser: &Browser) {
     assert_no_backticks(browser);
     assert_labels_are_apart_from_values(browser);
     browser.click("#language");
-    browser.mentions("#findings li", "写入不会立即落盘");
+    browser.mentions("#findings li", "写入不会立即刷盘");
     browser.mentions("#findings li", "建议：执行 CONFIG SET appendonly yes");
     assert_labels_are_apart_from_values(browser);
     browser.reload();

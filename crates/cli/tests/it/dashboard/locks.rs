@@ -86,8 +86,16 @@ fn the_table_is_filtered_sorted_and_paged() {
         assert_eq!(column(&table["locks"], "holder"), holders, "{query}");
         assert_eq!(table["counts"]["held"], 3);
     }
-    for query in ["s?sort=x", "s?order=x", "s?state=x", "s?limit=1001", "s?offset=-1", "?id=6", ""]
-    {
+    for query in [
+        "s?sort=x",
+        "s?order=x",
+        "s?state=x",
+        "s?limit=1001",
+        "s?offset=-1",
+        "s?find=6",
+        "?id=6",
+        "",
+    ] {
         let response = dashboard.request("GET", &format!("api/lock{query}"), &[]);
         assert_eq!(response.status(), 400, "{query}");
     }
