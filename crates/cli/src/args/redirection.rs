@@ -21,14 +21,13 @@ pub(super) fn is_sh(program: &OsStr) -> bool {
     Path::new(program).file_name().is_some_and(|name| name == "sh" || name == "dash")
 }
 
-/// Checks the code in a shell's arguments, if they begin with `-c`.
+/// Checks the code in a shell's arguments, if they have any.
 ///
 /// # Errors
 ///
 /// A [`Failure`] that does not repeat the string, since it may contain a secret.
 pub(super) fn check(shell: &OsStr, args: &[OsString]) -> Result<(), Failure> {
-    let [flag, code, ..] = args else { return Ok(()) };
-    if flag != "-c" || !has_operator(code.as_encoded_bytes()) || !misreads_operator(shell) {
+    if !code_in(args).is_some_and(has_operator) || !misreads_operator(shell) {
         return Ok(());
     }
     let what = format!(
@@ -37,6 +36,29 @@ pub(super) fn check(shell: &OsStr, args: &[OsString]) -> Result<(), Failure> {
         quoted(shell.as_encoded_bytes())
     );
     Err(Failure::new(exit::USAGE, what).hint("use --shell bash or bash -c, or write >FILE 2>&1"))
+}
+
+/// Returns a shell's first operand if a flag `c` makes that its code, as in `-ec CODE`. Otherwise
+/// the operand is a file, and the words after it belong to that script.
+fn code_in(args: &[OsString]) -> Option<&[u8]> {
+    let mut words = args.iter().map(|word| word.as_encoded_bytes());
+    let mut is_code = false;
+    let operand = loop {
+        match words.next()? {
+            b"-" | b"--" => break words.next()?,
+            // The letters of a long option, such as `--login`, are no flags.
+            [b'-', b'-', ..] => {}
+            [b'-' | b'+', flags @ ..] => {
+                is_code |= flags.contains(&b'c');
+                // Each `o` takes the next word as the name of an option, as in `-eo nounset`.
+                for _ in flags.iter().filter(|flag| **flag == b'o') {
+                    words.next()?;
+                }
+            }
+            operand => break operand,
+        }
+    };
+    is_code.then_some(operand)
 }
 
 /// Asks the shell itself, since `sh` is dash on some systems and bash on others. A shell that
@@ -92,7 +114,34 @@ fn has_operator(mut code: &[u8]) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::has_operator;
+    use std::ffi::OsString;
+
+    use super::{code_in, has_operator};
+
+    #[test]
+    fn the_code_is_the_first_operand_after_a_flag_c() {
+        for (line, code) in [
+            ("-c code name", Some("code")),
+            ("-euxc code", Some("code")),
+            ("-ce code", Some("code")),
+            ("-e +x -c code", Some("code")),
+            ("-c -e code", Some("code")),
+            ("-c -- -code", Some("-code")),
+            ("-c - code", Some("code")),
+            ("-o errexit +o noclobber -c code", Some("code")),
+            ("-coo errexit nounset code", Some("code")),
+            ("--login -c code", Some("code")),
+            ("--norc script", None),
+            ("-o noclobber script", None),
+            ("-eC script -c code", None),
+            ("-- -c code", None),
+            ("-co errexit", None),
+            ("-c", None),
+        ] {
+            let args: Vec<_> = line.split(' ').map(OsString::from).collect();
+            assert_eq!(code_in(&args), code.map(str::as_bytes), "{line}");
+        }
+    }
 
     #[test]
     fn the_operator_is_found_wherever_the_shell_would_parse_it() {

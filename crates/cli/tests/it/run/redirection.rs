@@ -25,7 +25,10 @@ fn a_redirection_that_the_shell_misreads_is_refused_and_leaves_the_job_due() {
             assert!(!ran.stderr.contains("S3CRET"), "{ran:?}");
         }
     }
-    to("once --period tonight").args([&key, "--", "dash", "-c", &code]).run().code(64).stdout("");
+    for flags in ["-c", "-ec", "-e -c", "-c -e", "-o errexit -c", "-c --"] {
+        let call = to(&format!("once --period tonight {key} -- dash {flags}")).args([&code]);
+        call.run().code(64).stdout("").mentions(&["without the lock"]);
+    }
     assert!(!log.exists());
 
     to("once --period tonight --shell bash -c").args([&code, &key]).run().code(0).silent();
@@ -39,6 +42,18 @@ fn a_redirection_for_another_shell_is_not_refused() {
         to("run --shell dash -c").args([code, &key()]).run().code(0).stdout("").silent();
     }
     to("run").args([&key(), "--", "echo", "-c", "a &> b"]).run().code(0).stdout("-c a &> b\n");
+}
+
+#[test]
+#[ignore = "needs dash"]
+fn the_arguments_of_a_script_are_not_taken_for_code() {
+    let dir = TempDir::new();
+    let script = dir.path().join("script");
+    fs::write(&script, "echo \"$2\"").unwrap();
+    let call = |flags| to(&format!("run {} -- dash {flags}", key()));
+    let of_file = call("-e").args([script.to_str().unwrap(), "-c", "a &> b"]);
+    of_file.run().code(0).stdout("a &> b\n").silent();
+    call("-ec").args(["echo \"$0\"", "a &> b"]).run().code(0).stdout("a &> b\n").silent();
 }
 
 #[test]
