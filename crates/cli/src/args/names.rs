@@ -1,4 +1,5 @@
-//! Refuses a key or a prefix with which a call would silently take another lock than other hosts.
+//! Refuses a key, a prefix or a period's name with which a call would silently take another lock,
+//! or run in another period, than other hosts.
 
 use std::{env, ffi::OsString};
 
@@ -12,7 +13,7 @@ use crate::{
     key_argument,
 };
 
-/// Checks the keys and the prefix of a call of the subcommand `verb`.
+/// Checks the keys, the prefix and the period's name of a call of the subcommand `verb`.
 ///
 /// # Errors
 ///
@@ -23,6 +24,9 @@ pub(super) fn check(verb: &str, matches: &ArgMatches) -> Result<(), Failure> {
         return Ok(());
     }
     typed_keys(matches).try_for_each(check_key)?;
+    if let Ok(Some(name)) = matches.try_get_one::<String>("period") {
+        check_period(name)?;
+    }
     match Prefix::read(matches).variable() {
         Some(prefix) => check_given_prefix(prefix, matches),
         // These two exclude nobody, and serve to look into a broken setup.
@@ -67,18 +71,44 @@ fn check_given_prefix(prefix: &str, matches: &ArgMatches) -> Result<(), Failure>
     }
     let checked = check_prefix(prefix.as_bytes());
     checked.map_err(|error| Failure::new(exit::USAGE, error.to_string()))?;
-    // Shells, systemd and Docker disagree on comments and variables in an env file.
-    if is_from_variable && (prefix.contains(" #") || prefix.contains("${")) {
+    if is_from_variable && (prefix.contains(" #") || has_shell_syntax(prefix)) {
         let what = format!(
             "{} is {}, so a host that strips the comment or expands the variable would take other \
              locks",
             Prefix::VARIABLE,
             quoted(prefix.as_bytes())
         );
-        return Err(Failure::new(exit::USAGE, what)
-            .hint("write the plain prefix on all hosts while those are idle"));
+        return Err(Failure::new(exit::USAGE, what).hint(
+            "write the plain prefix on all hosts while those are idle, or keep this one with \
+             --prefix",
+        ));
     }
     Ok(())
+}
+
+/// Checks the name of `--period`. Unlike `TENURE_PREFIX`, it may have a space before `#`, as in
+/// `build #7`.
+fn check_period(name: &str) -> Result<(), Failure> {
+    if !has_shell_syntax(name) {
+        return Ok(());
+    }
+    let what = format!(
+        "--period is {}, so a host that strips the comment or expands the variable would run the \
+         job in another period",
+        quoted(name.as_bytes())
+    );
+    Err(Failure::new(exit::USAGE, what).hint(
+        "write the plain name, or let a shell expand it; if its period has run, first mark it \
+         under the new name, with the job's options and the command true",
+    ))
+}
+
+/// Whether a name has a variable, a command substitution, or a comment after a tab. A shell replaces
+/// or strips those, whereas cron, systemd and Docker may pass them on as they are.
+fn has_shell_syntax(name: &str) -> bool {
+    name.as_bytes()
+        .array_windows()
+        .any(|pair| matches!(pair, [b'$', b'{' | b'(' | b'A'..=b'Z' | b'a'..=b'z'] | [b'\t', b'#']))
 }
 
 /// Refuses a call without a prefix if a file that this user cannot read may set one.

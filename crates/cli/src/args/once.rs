@@ -150,7 +150,10 @@ fn periods() -> [Arg; 3] {
             .long("period")
             .value_name("NAME")
             .help("Run CMD once in the period with this name, such as a date")
-            .long_help("Run CMD once in the period with this name, such as a date or a release"),
+            .long_help(
+                "Run CMD once in the period with this name, such as a date or a release. A name \
+                 that no shell has expanded, such as $RELEASE or $(date), is refused",
+            ),
         options::span("keep")
             .conflicts_with_all(["cron", "every"])
             .help("How long the servers remember the named period (default: 24h)"),

@@ -45,6 +45,7 @@ pub(super) fn option() -> Arg {
     prefix.help("Put this before KEY (default: TENURE_PREFIX)").long_help(
         "Put this before KEY, without a separator, such as tenant:7: (default: TENURE_PREFIX). It \
          replaces the prefix of an outer run, and is not added to it. White space, a byte order \
-         mark or quotes around it are refused",
+         mark or quotes around it are refused, and so is an unexpanded variable or a comment in \
+         TENURE_PREFIX",
     )
 }

@@ -14,6 +14,9 @@ fn damaged(name: &str) -> [String; 5] {
     ["{}\r", "\u{feff}{}", "{} ", "\"{}\"", "'{}'"].map(|form| form.replace("{}", name))
 }
 
+/// Names that a shell would have changed.
+const UNEXPANDED: [&str; 5] = ["${SHOP}:", "$SHOP:", "a:$s", "$(cat shop):", "a:\t# of the shop"];
+
 #[test]
 fn a_name_with_stray_characters_is_refused_before_any_write() {
     let server = Server::builder(ServerKind::Redis70).start();
@@ -39,7 +42,10 @@ fn a_name_with_stray_characters_is_refused_before_any_write() {
         fs::write(&file, format!("prefix = {}", serde_json::json!(prefix))).unwrap();
         refuses(to("run k true").env("TENURE_CONFIG", file.to_str().unwrap()), &parts);
     }
-    for prefix in ["lock: # of the shop", "${SHOP}:"] {
+    for period in UNEXPANDED {
+        refuses(to("once --period").args([period, "k", "true"]), &["--period", "plain name"]);
+    }
+    for prefix in UNEXPANDED.into_iter().chain(["lock: # of the shop"]) {
         refuses(to("run k true").env("TENURE_PREFIX", prefix), &["TENURE_PREFIX", "plain prefix"]);
     }
     for period in damaged("v7") {
@@ -56,6 +62,23 @@ fn a_key_from_data_may_have_spaces_and_quotes() {
     let prefix = format!("my shop's {}:", key());
     to("run k true").env("TENURE_PREFIX", &prefix).run().code(0).silent();
     to("run --prefix other:").args([&key(), "true"]).env("TENURE_PREFIX", "lock:\r").run().code(0);
+}
+
+#[test]
+fn a_dollar_or_a_hash_that_no_shell_would_touch_is_accepted() {
+    for name in ["usd$:", "usd$", "$5:", "shop#7:"] {
+        let once = to("once --period").args([name, &key(), "true"]);
+        once.env("TENURE_PREFIX", name).run().code(0).silent();
+    }
+    to("once --period").args(["build #7", &key(), "true"]).run().code(0).silent();
+}
+
+#[test]
+fn a_key_and_the_option_prefix_may_look_unexpanded() {
+    for name in UNEXPANDED {
+        let run = to("run --prefix").args([name, &format!("{name}{}", key())]);
+        run.sh("$T run -n inner true").run().code(0).silent();
+    }
 }
 
 #[test]
