@@ -45,6 +45,9 @@ fn main() -> ExitCode {
     if parsed.is_ok() {
         unreadable.iter().for_each(|file| warn_of_unreadable(file));
     }
+    if !is_help && let Some(warning) = args::ignored_config_home() {
+        messages::print_message(&warning);
+    }
     let outcome = parsed.and_then(|parsed| match parsed {
         CommandLine::Run(wanted) => run::run(&wanted),
         CommandLine::Retire(wanted) => script::retire(&wanted),

@@ -266,19 +266,40 @@ fn files() -> Vec<(PathBuf, bool)> {
     match env::var_os("TENURE_CONFIG") {
         Some(path) if path.is_empty() => Vec::new(),
         Some(path) => vec![(path.into(), true)],
-        None => {
-            let home = || env::var_os("HOME").map(|home| PathBuf::from(home).join(".config"));
-            let own = env::var_os("XDG_CONFIG_HOME").map(PathBuf::from).or_else(home);
-            let own = own.filter(|directory| directory.is_absolute());
-            let own = own.map(|directory| directory.join("tenure.toml"));
-            [Some(PathBuf::from("/etc/tenure.toml")), own]
-                .into_iter()
-                .flatten()
-                .map(|path| (path, false))
-                .collect()
-        }
+        None => [Some(PathBuf::from("/etc/tenure.toml")), own_file()]
+            .into_iter()
+            .flatten()
+            .map(|path| (path, false))
+            .collect(),
     }
 }
+
+/// Returns the path of the user's own configuration file. An empty or relative `XDG_CONFIG_HOME`
+/// counts as unset, as the XDG Base Directory Specification demands.
+fn own_file() -> Option<PathBuf> {
+    let absolute = |name| env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
+    let directory = absolute(CONFIG_HOME).or_else(|| Some(absolute("HOME")?.join(".config")))?;
+    Some(directory.join("tenure.toml"))
+}
+
+/// Returns a warning if the file in `~/.config` applies although `XDG_CONFIG_HOME` is set. Whoever
+/// has set that variable may not expect the file's prefix or servers, which select other locks.
+pub(crate) fn ignored_config_home() -> Option<String> {
+    let ignored = env::var_os(CONFIG_HOME).filter(|value| Path::new(value).is_relative())?;
+    if env::var_os("TENURE_CONFIG").is_some() {
+        return None;
+    }
+    let file = own_file().filter(|file| file.is_file())?;
+    Some(format!(
+        "{CONFIG_HOME} is {}, which is no absolute path, so the configuration {} applies, with \
+         any prefix and servers in it; unset the variable, or name another file in TENURE_CONFIG",
+        quoted(ignored.as_encoded_bytes()),
+        quoted(file.as_os_str().as_encoded_bytes())
+    ))
+}
+
+/// The variable that replaces `~/.config`.
+const CONFIG_HOME: &str = "XDG_CONFIG_HOME";
 
 /// The errors for which a configuration file is skipped, unless `TENURE_CONFIG` names that file.
 const IGNORED: [io::ErrorKind; 3] =

@@ -43,7 +43,7 @@ use self::defaults::Defaults;
 #[cfg(feature = "dashboard")]
 pub(crate) use self::{dashboard::DashboardArgs, options::hex_bytes, selection::Selection};
 pub(crate) use self::{
-    defaults::unreadable_files,
+    defaults::{ignored_config_home, unreadable_files},
     doctor::DoctorArgs,
     election::LeaderArgs,
     force::ForceArgs,

@@ -3,7 +3,7 @@
 use std::{fs, process::Command};
 
 use tenure_testkit::cli::{key, shared};
-use tenure_testkit::{TempDir, Tenure};
+use tenure_testkit::{Ran, TempDir, Tenure, Tool};
 
 use crate::TENURE;
 
@@ -28,6 +28,34 @@ fn options_precede_variables_and_these_precede_files() {
     run().env("TENURE_SERVERS", "redis://127.0.0.1:1").args(["-n", &key(), "true"]).run().code(69);
     let (_directory, run) = with_file("ttl = 7\n[run]\nttl = 8\n[acquire]\nttl = 9\n");
     run().server(shared()).args([&key()]).sh(ttl).run().code(0).stdout("8000\n");
+}
+
+#[test]
+fn an_empty_or_relative_config_home_counts_as_unset_and_gets_a_warning() {
+    let home = TempDir::new();
+    for (directory, prefix) in [(".config", "home:"), ("other", "other:"), (".", "working:")] {
+        let directory = home.path().join(directory);
+        fs::create_dir_all(&directory).unwrap();
+        fs::write(directory.join("tenure.toml"), format!("prefix = '{prefix}'")).unwrap();
+    }
+    let prefix_with = |variables: &[(&str, &str)]| {
+        let mut run = Tool::built().command(&shared().url());
+        run.env_remove("TENURE_CONFIG").env_remove("XDG_CONFIG_HOME").env("HOME", home.path());
+        run.args(["run", "--quiet", &key(), "sh", "-c", "echo $TENURE_PREFIX"]);
+        Ran::of(run.current_dir(home.path()).envs(variables.iter().copied())).code(0)
+    };
+    let other = home.path().join("other");
+    let other = other.to_str().unwrap();
+
+    prefix_with(&[]).stdout("home:\n").silent();
+    prefix_with(&[("XDG_CONFIG_HOME", other)]).stdout("other:\n").silent();
+    for value in ["", "other", "~/other"] {
+        let ignored = ("XDG_CONFIG_HOME", value);
+        let warning = ["XDG_CONFIG_HOME", ".config/tenure.toml", "prefix"];
+        prefix_with(&[ignored]).stdout("home:\n").mentions(&warning);
+        prefix_with(&[ignored, ("TENURE_CONFIG", "")]).stdout("\n").silent();
+        prefix_with(&[ignored, ("HOME", other)]).stdout("\n").silent();
+    }
 }
 
 #[test]
