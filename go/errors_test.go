@@ -14,7 +14,20 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-const prefixAdvice = "a key's prefix may be missing"
+const (
+	prefixAdvice  = "a key's prefix may be missing"
+	patternAdvice = "a pattern with a brace, such as ~{lock:*"
+)
+
+func TestAUserWithoutThePatternWithABraceIsToldOfIt(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		u := w.userWith(w.account("~order:* ~tenure:* &* +@all"), Options{TTL: ttl})
+		_, err := u.lock.Acquire(w.deadline(ttl))
+		w.fails(err, ErrUnavailable)
+		w.mentions(err, patternAdvice)
+		w.mentions(err, "adding one renames the lock")
+	})
+}
 
 func TestAForgottenPrefixIsNamedUnderTheDocumentedPermissions(t *testing.T) {
 	onOneServer(t, func(w *world) {
@@ -41,6 +54,7 @@ func TestOnlyTheRefusalOfAKeySuggestsAPrefix(t *testing.T) {
 		onOneServer(t, func(w *world) {
 			for _, err := range w.errorsAfter(errorText) {
 				w.check(strings.Contains(err.Error(), prefixAdvice) == isOfKey, "%v", err)
+				w.check(strings.Contains(err.Error(), patternAdvice) == isOfKey, "%v", err)
 			}
 		})
 	}

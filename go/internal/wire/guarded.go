@@ -166,7 +166,7 @@ func ReadGuardedError(err error) error {
 		return Rejection(fmt.Sprintf("nothing was changed: %v; %s", err, HashTagAdvice))
 	case "NOPERM":
 		if deniesKey(refusal) {
-			err = fmt.Errorf("%w; %s", err, prefixAdvice)
+			err = fmt.Errorf("%w; %s", err, deniedKeyAdvice)
 		}
 		return Rejection(fmt.Sprintf("nothing was changed: %v; the user's ACL must allow EVAL, the "+
 			"commands, their keys, the lock's key and the keys beside it", err))

@@ -94,13 +94,16 @@ func Explained(err error) error {
 		return fmt.Errorf("%w; %s", err, advice)
 	}
 	if deniesKey(err) {
-		return fmt.Errorf("%w; %s; docs/acl.md lists the keys that a lock needs", err, prefixAdvice)
+		return fmt.Errorf("%w; %s, though adding one renames the lock; docs/acl.md lists the keys that a lock needs",
+			err, deniedKeyAdvice)
 	}
 	return err
 }
 
-// prefixAdvice names the usual reason why an ACL denies a key.
-const prefixAdvice = "a key's prefix may be missing"
+// deniedKeyAdvice names the two usual reasons why an ACL denies a key. Most servers do not say which key they have
+// denied, and the pattern comes first, since it is the remedy that moves no lock.
+const deniedKeyAdvice = "the user may lack a pattern with a brace, such as ~{lock:* beside ~lock:*, " +
+	"or a key's prefix may be missing"
 
 // deniesKey reports whether the user's ACL denies a key, and not a command or a channel.
 func deniesKey(err error) bool {

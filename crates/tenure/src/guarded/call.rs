@@ -152,10 +152,9 @@ impl GuardedCall {
             "NOLOCK" => self.explain_missing_grant(false).await,
             "NOTALLOWED" => invalid(&self.lock, error_text.to_string()),
             "CROSSSLOT" => invalid(&self.lock, format!("{error_text}; {ONE_TAG}")),
-            "NOPERM" if denies_key(without_prefix(error)) => invalid(
-                &self.lock,
-                format!("{error_text}; a key's prefix may be missing; {PERMISSIONS}"),
-            ),
+            "NOPERM" if denies_key(without_prefix(error)) => {
+                invalid(&self.lock, format!("{error_text}; {DENIED_KEY}; {PERMISSIONS}"))
+            }
             "NOPERM" => invalid(&self.lock, format!("{error_text}; {PERMISSIONS}")),
             _ if refuses_scripts(error) => {
                 invalid(&self.lock, format!("{}; {SCRIPTS}", Shown::new(error)))
@@ -295,3 +294,7 @@ const SCRIPTS: &str = "read and commit need a server that runs their Lua script;
 
 const PERMISSIONS: &str = "the user that sends the call needs EVAL, the data's keys, the lock's \
                            key, and the keys beside the lock";
+
+/// The two usual reasons why an ACL denies a key of a guarded call.
+const DENIED_KEY: &str = "the user may lack a pattern with a brace, such as ~{lock:* beside \
+                          ~lock:*, or a key's prefix may be missing";

@@ -65,8 +65,11 @@ pub(super) fn of_reply(node: &Arc<str>, address: &ServerAddress, error_text: &st
     error.with_source(shown)
 }
 
-const KEY_ADVICE: &str =
-    "a key's prefix may be missing; docs/acl.md lists the keys that a lock needs";
+/// The advice for a denied key. Most servers do not say which key they have denied, and the pattern
+/// comes first, since it is the remedy that moves no lock.
+const KEY_ADVICE: &str = "the user may lack a pattern with a brace, such as ~{lock:* beside \
+                          ~lock:*, or a key's prefix may be missing, though adding one renames \
+                          the lock; docs/acl.md lists the keys that a lock needs";
 
 const PROTECTED_MODE_ADVICE: &str = "give it a password, and put that before the host \
                                      (user:password@host), or use ?password_file=/path";

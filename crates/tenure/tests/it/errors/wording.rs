@@ -9,6 +9,7 @@ use crate::{
 };
 
 pub(super) const PREFIX_ADVICE: &str = "a key's prefix may be missing";
+const PATTERN_ADVICE: &str = "a pattern with a brace, such as ~{lock:*";
 
 /// The errors of an attempt and of a commit, at a server that refuses their scripts with these words.
 fn errors_after(error_text: &'static str) -> [String; 2] {
@@ -34,6 +35,7 @@ fn only_the_refusal_of_a_key_suggests_a_prefix() {
     ] {
         for error in errors_after(error_text) {
             assert_eq!(error.contains(PREFIX_ADVICE), is_of_key, "{error}");
+            assert_eq!(error.contains(PATTERN_ADVICE), is_of_key, "{error}");
         }
     }
 }
