@@ -95,7 +95,8 @@ func (l *loopLog) reportMissed(ctx context.Context, at clock.Instant) {
 		l.missed[reason] = missedTimes{due: clock.Now().Add(jobLogInterval)}
 		first, last := timeForLog(times.first), timeForLog(times.last)
 		if reason == missedAtHeldLock {
-			l.write(ctx, slog.LevelWarn, "tenure: a scheduled time had no run, since the job's lock was held",
+			// The holder may have only a grant that the replicas have not confirmed, which looks the same from here.
+			l.write(ctx, slog.LevelWarn, "tenure: a scheduled time had no run: the job's lock was held, or not confirmed",
 				"first", first, "last", last, "holder", times.holder)
 		} else {
 			l.write(ctx, slog.LevelWarn, "tenure: a scheduled time passed without a run on this instance",

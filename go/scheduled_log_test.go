@@ -14,7 +14,7 @@ import (
 
 const (
 	cannotBegin = `level=ERROR msg="tenure: the job cannot begin"`
-	lockWasHeld = `level=WARN msg="tenure: a scheduled time had no run, since the job's lock was held"`
+	lockWasHeld = `level=WARN msg="tenure: a scheduled time had no run: the job's lock was held, or not confirmed"`
 	notRunHere  = `level=WARN msg="tenure: a scheduled time passed without a run on this instance"`
 	unfinished  = `level=WARN msg="tenure: the job's last attempt did not finish, and no retry is left"`
 

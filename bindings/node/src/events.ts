@@ -70,7 +70,7 @@ const WARNINGS = new Map([
  * concerns other scheduled times, so all are emitted. The loop itself limits their rate.
  */
 const JOB_WARNINGS = new Map([
-  ["a scheduled time had no run, since the job's lock was held", "TENURE_JOB_MISSED"],
+  ["a scheduled time had no run: the job's lock was held, or not confirmed", "TENURE_JOB_MISSED"],
   ["a scheduled time passed without a run on this instance", "TENURE_JOB_MISSED"],
   ["the job's last attempt did not finish, and no retry is left", "TENURE_JOB_UNFINISHED"],
 ]);

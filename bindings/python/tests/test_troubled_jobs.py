@@ -145,7 +145,7 @@ async def first_warning(caplog, job, text):
 async def test_a_lock_that_stays_held_is_logged_with_its_holder(lock, rival, key, caplog):
     with rival.lock(key).acquire():
         job = job_of(lock, EACH_SECOND, never)
-        warning = await first_warning(caplog, job, "since the job's lock was held")
+        warning = await first_warning(caplog, job, "lock was held, or not confirmed")
     assert warning.tenure_key == key
     assert "rival" in warning.tenure_holder
 

@@ -187,9 +187,10 @@ pub(crate) fn schedule_changed(key: &LockKey, was: &str) {
     log!(warn, %key, was = %Shown::new(was), "{what}");
 }
 
-/// Warns that no instance had a run for these scheduled times, in Unix microseconds.
+/// Warns that no instance had a run for these scheduled times, in Unix microseconds. The `holder`
+/// may have only a grant that the replicas have not confirmed, which looks the same from here.
 pub(crate) fn job_held(key: &LockKey, first_us: u64, last_us: u64, holder: &Holder) {
-    let what = "a scheduled time had no run, since the job's lock was held";
+    let what = "a scheduled time had no run: the job's lock was held, or not confirmed";
     log!(warn, %key, first = %time(first_us), last = %time(last_us), %holder, "{what}");
 }
 

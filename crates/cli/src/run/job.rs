@@ -92,7 +92,10 @@ pub(super) fn begin(
                 Duration::ZERO => String::new(),
                 wait => format!(", after a wait of {}", seconds(wait)),
             };
-            let what = format!("the job {key} is running elsewhere{by}{waited}");
+            // A grant that waits for a silent replica looks the same as a run.
+            let what = format!(
+                "the job {key} is running elsewhere{by}{waited}, or its lock is not confirmed"
+            );
             Err(Failure::skip(settings.busy, what, holder))
         }
         Once::Failed(run) => {

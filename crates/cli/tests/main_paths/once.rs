@@ -55,5 +55,5 @@ fn a_job_that_is_running_is_not_begun_again() {
     let inner =
         format!("{} once --period tuesday --server {} {key} echo ran", TENURE, shared().url());
     let ran = once(&key, &["--label", "first"], &inner).code(75);
-    ran.mentions(&["is running elsewhere, by first"]);
+    ran.mentions(&["is running elsewhere, by first", "or its lock is not confirmed"]);
 }

@@ -61,8 +61,9 @@ pub enum Once<R = PeriodRun> {
     /// The job succeeded in this period, or in a later one that began while the call waited. In that
     /// case, the call's own period may have had no run.
     Done(PastRun),
-    /// Another client holds the lock. It is running the job, possibly still for an earlier period.
-    /// `None` if this client lost the lock before the job could begin.
+    /// Another client holds the lock. It is running the job, possibly still for an earlier period,
+    /// or waits for the replicas to confirm its lock. `None` if this client lost the lock before
+    /// the job could begin.
     Running(Option<Holder>),
     /// The job failed in this period, or its client died, and it has no retries left.
     Failed(PastRun),

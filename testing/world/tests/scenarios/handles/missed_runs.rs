@@ -11,7 +11,7 @@ use tenure_world::{Client, Setup, Task, Trouble, World, now, sleep};
 use super::jobs::due;
 use crate::{in_each, ms, secs};
 
-const HELD: &str = "a scheduled time had no run, since the job's lock was held";
+const HELD: &str = "a scheduled time had no run: the job's lock was held, or not confirmed";
 const PASSED: &str = "a scheduled time passed without a run on this instance";
 const UNFINISHED: &str = "the job's last attempt did not finish, and no retry is left";
 
