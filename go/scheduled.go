@@ -78,7 +78,8 @@ type jobLoop struct {
 	began clock.Instant
 	log   loopLog
 	// trouble is why the scheduled times that pass from now on get no run here, for all that the loop knows.
-	trouble missReason
+	trouble  missReason
+	requests requestTimes
 	// withdrawal is that of the loop's last call, for the next one.
 	withdrawal *wire.Record
 }
@@ -93,6 +94,9 @@ func (l *jobLoop) awaitRun(ctx context.Context) (*startedRun, error) {
 		}
 		latest, next := l.Around(call.read.Now)
 		if first, last, areThere := l.Skip(call.read, latest, call.called); areThere {
+			if l.trouble != missedAfterFailure && l.requests.fillMostOf(call.read.Now.Sub(first)) {
+				l.trouble = missedInStall
+			}
 			l.log.addMissed(l.trouble, first, last, "")
 			l.trouble = missedInPause
 		}
@@ -112,6 +116,7 @@ func (l *jobLoop) awaitRun(ctx context.Context) (*startedRun, error) {
 
 // read reads the job's record, and retries through an outage.
 func (l *jobLoop) read(ctx context.Context, call *jobCall) error {
+	defer l.requests.add(clock.Now())
 	var err error
 	for pause := minJobPause; !call.isInterrupted(ctx); pause = min(2*pause, maxJobPause) {
 		err = call.readRecord(ctx)
@@ -157,6 +162,7 @@ func (l *jobLoop) try(ctx context.Context, call *jobCall, scheduled, next time.T
 	call.began = clock.Now()
 	call.called = scheduled
 	outcome, err := call.settle(ctx, next.Sub(now))
+	l.requests.add(call.began)
 	l.withdrawal = call.withdrawal
 	if errors.As(err, new(job.OtherSchedule)) || errors.Is(err, job.ErrOtherInterval) {
 		l.pass(now)
@@ -199,15 +205,18 @@ func (l *jobLoop) pass(now time.Time) {
 // run does the work, which the end of ctx does not interrupt.
 func (l *jobLoop) run(ctx context.Context, started *startedRun, work func(context.Context, *JobRun) error) {
 	l.lock.meter.count(callGranted)
+	workEnd := clock.Now()
 	err := started.run(context.WithoutCancel(ctx), func(ctx context.Context, run *JobRun) (err error) {
 		// A panic would also crash each instance that retries the job.
 		defer func() {
+			workEnd = clock.Now()
 			if cause := recover(); cause != nil {
 				err = fmt.Errorf("panic: %v\n%s", cause, debug.Stack())
 			}
 		}()
 		return work(ctx, run)
 	})
+	l.requests.add(workEnd)
 	l.trouble = missedInOwnRun
 	if err != nil {
 		l.log.write(ctx, slog.LevelError, "tenure: a run of the job has failed", "attempt", started.start.Attempt, "error", err)

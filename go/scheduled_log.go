@@ -29,6 +29,7 @@ type missReason int
 const (
 	missedInPause missReason = iota
 	missedInOwnRun
+	missedInStall
 	missedAfterFailure
 	missedAtHeldLock
 	missReasons
@@ -38,6 +39,7 @@ const (
 var missCauses = map[missReason]string{
 	missedInPause:      "it was paused or blocked, or the server's clock jumped",
 	missedInOwnRun:     "its previous run had not ended",
+	missedInStall:      "its requests to the servers were slow, or it was paused or blocked during one",
 	missedAfterFailure: "its requests to the servers failed",
 }
 

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,6 +20,7 @@ const (
 	unfinished  = `level=WARN msg="tenure: the job's last attempt did not finish, and no retry is left"`
 
 	afterFailure = `cause="its requests to the servers failed"`
+	afterStall   = `cause="its requests to the servers were slow, or it was paused or blocked during one"`
 	afterOwnRun  = `cause="its previous run had not ended"`
 	afterPause   = `cause="it was paused or blocked, or the server's clock jumped"`
 )
@@ -204,6 +206,50 @@ func TestALoopWarnsOfTheTimesThatItsOwnRunHasOutlasted(t *testing.T) {
 		log.hasMissed(lockWasHeld, "04:02:00", "04:02:00", `holder="web 1"`)
 		log.hasMissed(lockWasHeld, "04:04:00", "04:04:00", `holder="web 1"`)
 		log.hasLogged("level=WARN", 3)
+	})
+}
+
+func TestAStallIsBlamedNeitherOnAPauseNorOnAnOverrun(t *testing.T) {
+	for name, atRequest := range map[string]func(fault) fault{
+		"read":   func(f fault) fault { return each(wire.ReadRecordScript, f) },
+		"start":  func(f fault) fault { return writing(wire.RunStarted, f) },
+		"result": func(f fault) fault { return writing(wire.RunSucceeded, f) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			forJobsOnOneServer(t, func(w *jobWorld) {
+				log := w.at("2024-05-10 04:00 +00")
+				a := log.start(everySecond, lasting(300*time.Millisecond, nil))
+				time.Sleep(2500 * time.Millisecond)
+				var hasStalled atomic.Bool
+				a.set(atRequest(func(command) verdict {
+					if !hasStalled.Swap(true) {
+						// The stall ends just within a request's time limit.
+						time.Sleep(maxLimit - 100*time.Millisecond)
+					}
+					return pass
+				}))
+				time.Sleep(5 * time.Second)
+				a.stop()
+				w.ok(<-a.ended)
+				log.hasLogged(afterStall, 1)
+				log.hasLogged("level=WARN", 1)
+			})
+		})
+	}
+}
+
+func TestAnOverrunIsNotBlamedOnAShorterStallOrAnEarlierWait(t *testing.T) {
+	forJobsOnOneServer(t, func(w *jobWorld) {
+		log := w.at("2024-05-10 03:59 +00")
+		guard := w.holdElsewhere()
+		a := log.start(Period{Every: 2 * time.Minute}, lasting(130*time.Second, nil))
+		log.after(175 * time.Second)
+		a.setLatency(200 * time.Millisecond)
+		w.ok(guard.Release(w.Context()))
+		log.after(140*time.Second, "10 04:00", "10 04:04")
+		log.hasMissed(notRunHere, "04:02:00", "04:02:00", afterOwnRun)
+		a.stop()
+		w.ok(<-a.ended)
 	})
 }
 

@@ -17,6 +17,8 @@ pub(super) enum Cause {
     Held(Holder),
     /// The loop's requests have failed.
     Failures,
+    /// The loop's requests were slow. A pause during a request looks the same.
+    Stall,
     /// The loop's previous run had not ended.
     Overrun,
     /// The loop has not seen the times come.
@@ -79,6 +81,9 @@ impl LoopWarnings {
             self.lock.engine.log(|| match &kind.cause {
                 Cause::Held(holder) => event::job_held(key, first_us, last_us, holder),
                 Cause::Failures => passed("its requests to the servers failed"),
+                Cause::Stall => passed(
+                    "its requests to the servers were slow, or it was paused or blocked during one",
+                ),
                 Cause::Overrun => passed("its previous run had not ended"),
                 Cause::Absence => passed("it was paused or blocked, or the server's clock jumped"),
             });

@@ -12,6 +12,7 @@ mod loop_warnings;
 mod outage;
 mod past_run;
 mod records;
+mod request_times;
 mod run;
 #[cfg(feature = "cron")]
 mod schedule;

@@ -7,6 +7,7 @@ use tenure_core::{JobRecord, JobState, LockKey, LossReason, RecordName, Recorded
 use super::{
     call::{Call, Due, ServerTime, withdrawn},
     records::Patience,
+    request_times::RequestTimes,
 };
 use crate::{
     error::{InspectError, Loss, ReleaseError},
@@ -59,6 +60,8 @@ pub struct PeriodRun {
     due: Box<Due>,
     began: ServerTime,
     called_us: u64,
+    /// Those of the loop that has begun this run, if one has.
+    pub(super) request_times: Option<RequestTimes>,
 }
 
 impl PeriodRun {
@@ -73,6 +76,7 @@ impl PeriodRun {
             due: Box::new(start.due),
             began: start.time,
             called_us: call.began_us,
+            request_times: None,
         }
     }
 
@@ -183,6 +187,7 @@ impl PeriodRun {
     ///
     /// See [`PeriodRun::succeed`].
     pub async fn withdraw(mut self) -> Result<(), ReleaseError> {
+        let _timer = self.request_times.as_ref().map(RequestTimes::begin);
         // Clear the minimum hold, so that the release frees the lock at once: the work never began.
         self.guard.cell().set_min_hold(None);
         self.record = withdrawn(&self.record, self.due.overridden.as_ref());
@@ -197,6 +202,7 @@ impl PeriodRun {
     }
 
     async fn finish(mut self, state: JobState, patience: Patience) -> Result<(), ReleaseError> {
+        let _timer = self.request_times.as_ref().map(RequestTimes::begin);
         let recorded = self.record(state, patience).await;
         let key = self.guard.key().clone();
         let released = self.guard.release().await;

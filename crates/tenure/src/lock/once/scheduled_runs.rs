@@ -10,6 +10,7 @@ use super::{
     loop_position::LoopPosition,
     loop_warnings::{Cause, LoopWarnings},
     outage::{Outage, REPORT_INTERVAL},
+    request_times::RequestTimes,
 };
 use crate::{
     clock,
@@ -72,6 +73,7 @@ impl Lock {
             healthy_at: Timestamp::default(),
             withdrawal: None,
             cause: Cause::Absence,
+            request_times: RequestTimes::default(),
         })
     }
 
@@ -132,8 +134,8 @@ impl Lock {
 /// [retry](Period::retries).
 ///
 /// The loop logs a warning if a time that it has waited for gets no run: because the lock was held,
-/// the servers failed, or this instance was busy or paused. It also warns of a run that did not
-/// finish and has no retry left.
+/// the servers failed or were slow, or this instance was busy or paused. It also warns of a run that
+/// did not finish and has no retry left.
 #[must_use = "the job runs only while `next` is awaited"]
 #[derive(Debug)]
 pub struct ScheduledRuns {
@@ -156,6 +158,7 @@ pub struct ScheduledRuns {
     warnings: LoopWarnings,
     /// The cause to name if the next read shows that scheduled times have passed.
     cause: Cause,
+    request_times: RequestTimes,
 }
 
 impl ScheduledRuns {
@@ -213,7 +216,8 @@ impl ScheduledRuns {
             let earlier = self.outage.take();
             let error = match step {
                 Ok(None) => continue,
-                Ok(Some(run)) => {
+                Ok(Some(mut run)) => {
+                    run.request_times = Some(self.request_times.clone());
                     self.cause = Cause::Overrun;
                     return Ok(run);
                 }
@@ -246,6 +250,10 @@ impl ScheduledRuns {
         if let Some((first, last)) = self.position.skip_to(latest, &self.period) {
             let is_its_run = |run: &JobRecord| run.period == first.number && run.attempt > 0;
             if first.number != last.number || !call.last_of(&read).is_some_and(is_its_run) {
+                let late_by = Duration::from_micros(now_us.saturating_sub(first.scheduled_us));
+                let is_stall =
+                    !matches!(cause, Cause::Failures) && self.request_times.fill_most_of(late_by);
+                let cause = if is_stall { Cause::Stall } else { cause };
                 self.warnings.missed(cause, first.scheduled_us, last.scheduled_us);
             }
         }
@@ -261,6 +269,7 @@ impl ScheduledRuns {
             return Ok(None);
         }
 
+        let _timer = self.request_times.begin();
         let mut budget = WaitBudget::begin(Wait::Within(left));
         let found = Box::pin(self.lock.settle(&mut call, read, &mut budget)).await;
         let Call { withdrawal, answered, seen, .. } = call;
@@ -318,6 +327,7 @@ impl ScheduledRuns {
         if !has_no_retry || self.warnings.has_reported(run) {
             return None;
         }
+        let _timer = self.request_times.begin();
         // Ignore errors here, since the next step checks again, and reports its own.
         if Box::pin(self.lock.inspect()).await.ok()?.held.is_some() {
             return None;
@@ -331,6 +341,7 @@ impl ScheduledRuns {
     async fn read(&mut self) -> Result<(RecordRead, u64), AcquireError> {
         let now = clock::now();
         let waited = now.since(*self.began.get_or_insert(now));
+        let _timer = self.request_times.begin();
         let read = self.lock.read_for_run(&self.name, None).await?;
         let began_us = read.wall_us.saturating_sub(micros(waited));
         Ok((read, began_us))

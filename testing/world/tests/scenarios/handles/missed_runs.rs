@@ -14,6 +14,7 @@ use crate::{in_each, ms, secs};
 const HELD: &str = "a scheduled time had no run: the job's lock was held, or not confirmed";
 const PASSED: &str = "a scheduled time passed without a run on this instance";
 const UNFINISHED: &str = "the job's last attempt did not finish, and no retry is left";
+const STALL: &str = "its requests to the servers were slow, or it was paused or blocked during one";
 
 const SETUPS: [Setup; 4] =
     [Setup::Server, Setup::Cluster, Setup::AcknowledgedSentinel, Setup::Quorum(3)];
@@ -305,6 +306,68 @@ fn times_that_pass_in_an_outage_or_a_pause_are_reported_with_their_cause() {
     ];
     assert_eq!(passed(&world), lines);
     assert_eq!(alice.attempts.take(), [1, 1]);
+}
+
+#[test]
+fn a_stall_is_blamed_neither_on_a_pause_nor_on_an_overrun() {
+    // The stall hits the result, the read or the start, and ends within a request's time limit.
+    for state in ["succeeded", "", "started"] {
+        let world = World::new();
+        let server = world.server();
+        before_full_hour(&world, ms(50));
+        let alice =
+            Instance::start(&world, "alice", &server.url(), &Period::every(secs(1)), ms(300));
+        let route = alice.client.route_to(&server);
+        let record = || server.get("{job}:tenure.run.every.1000").unwrap_or_default();
+        world.until("the record has that state", || record().contains(state));
+        if state.is_empty() {
+            world.advance(ms(950));
+        }
+
+        route.hold_replies();
+        world.advance(ms(1_900));
+        route.heal();
+        world.advance(secs(3));
+
+        assert_eq!(warnings(&world, PASSED, &["cause"]), [format!("alice {STALL}")], "{state}");
+    }
+}
+
+#[test]
+fn a_silent_replica_is_blamed_neither_on_a_pause_nor_on_an_overrun() {
+    let world = World::new();
+    let primary = world.server();
+    let replica = primary.add_replica();
+    let period = Period::every(secs(1));
+    let _instances =
+        ["alice", "bob"].map(|name| Instance::start(&world, name, &primary.url(), &period, ms(1)));
+    world.advance(secs(5));
+
+    replica.freeze();
+    world.advance(secs(4));
+    replica.thaw();
+    world.advance(secs(15));
+
+    let lines = passed(&world);
+    let blames_servers = |line: &String| line.contains("its requests to the servers");
+    assert!(!lines.is_empty() && lines.iter().all(blames_servers), "{lines:?}");
+}
+
+#[test]
+fn an_overrun_is_not_blamed_on_a_shorter_stall_or_an_earlier_wait() {
+    let world = World::new();
+    let server = world.server();
+    before_full_hour(&world, secs(1));
+    let bob = world.client("bob", &server.url());
+    let guard = world.finish(job(&bob, "backup").acquire()).unwrap();
+    let alice = Instance::start(&world, "alice", &server.url(), &Period::every(MINUTE), secs(70));
+    alice.client.route_to(&server).delay_replies(ms(200));
+
+    world.advance(secs(55));
+    world.finish(guard.release()).unwrap();
+    world.advance(secs(80));
+
+    assert_eq!(passed(&world), ["alice 01:00 01:00 its previous run had not ended"]);
 }
 
 #[test]
