@@ -88,14 +88,28 @@ func (l *Lock) interrupted(ctx context.Context, last error) error {
 	if last == nil {
 		last = l.unknownAtPrimary(errUnanswered)
 	}
-	return &interruption{last: last, end: endOf(ctx)}
+	isAtCallLimit := errors.Is(last, ErrBusy) && !l.client.isQuorum() && l.client.primary.IsAtCallLimit(l.key)
+	return &interruption{last: last, end: endOf(ctx), isAtCallLimit: isAtCallLimit}
 }
 
 // interruption joins a wait's last error with the error of its context. It is formatted only on demand, since a flash
 // sale turns away thousands of callers at once.
-type interruption struct{ last, end error }
+type interruption struct {
+	last, end error
+	// isAtCallLimit says that the lock was busy while the client's guarded calls waited at their limit, which keeps
+	// each holder longer.
+	isAtCallLimit bool
+}
 
-func (i *interruption) Error() string   { return i.last.Error() + ": " + i.end.Error() }
+func (i *interruption) Error() string {
+	text := i.last.Error() + ": " + i.end.Error()
+	if i.isAtCallLimit {
+		text += "; this client's guarded calls wait at their limit, which may delay the holder: if the server has " +
+			"capacity to spare, raise max_guarded_calls (WithMaxGuardedCalls)"
+	}
+	return text
+}
+
 func (i *interruption) Unwrap() []error { return []error{i.last, i.end} }
 
 // busy returns the error for a lock whose key has this value.

@@ -39,17 +39,35 @@ func (n *node) takeSlot(ctx context.Context, lane *sharedLane, mayShare bool) (*
 	if !errors.Is(err, context.DeadlineExceeded) {
 		return nil, err
 	}
-	// The connections can carry this many calls like the one that has failed.
+	if !n.canRaiseLimit(lane, mayShare) {
+		return nil, err
+	}
+	limit := lane.calls.size.Load()
+	return nil, fmt.Errorf("%w while it waited behind this client's limit of %d reads and %d commits at a time; if the "+
+		"server has capacity to spare, raise max_guarded_calls (WithMaxGuardedCalls)", err, limit, limit)
+}
+
+// canRaiseLimit reports whether the connections could carry more calls of the lane's kind than its limit lets out.
+func (n *node) canRaiseLimit(lane *sharedLane, mayShare bool) bool {
 	capacity := int64(cap(lane.pool.inUse))
 	if mayShare && !n.isPaused(lane) {
 		capacity *= maxSharedCalls
 	}
-	limit := lane.calls.size.Load()
-	if limit >= capacity {
-		return nil, err
+	return lane.calls.size.Load() < capacity
+}
+
+// IsAtCallLimit reports whether guarded calls wait behind the limit for the key's primary, and a higher limit would let
+// them out.
+func (t *Transport) IsAtCallLimit(key string) bool {
+	n := t.directory.primaryOf(key)
+	if n == nil {
+		return false
 	}
-	return nil, fmt.Errorf("%w while it waited behind this client's limit of %d reads and %d commits at a time; if the "+
-		"server has capacity to spare, raise max_guarded_calls (WithMaxGuardedCalls)", err, limit, limit)
+	n.mu.Lock()
+	pool := n.data
+	n.mu.Unlock()
+	isAtLimit := func(lane *sharedLane) bool { return lane.calls.hasWaiters() && n.canRaiseLimit(lane, t.sharesData()) }
+	return pool != nil && (isAtLimit(&pool.reads) || isAtLimit(&pool.commits))
 }
 
 // callSlot is one of a lane's slots. It belongs to the caller, and also to a shared pipeline until that has ended.
@@ -112,6 +130,12 @@ func (s *slots) take(ctx, ofPool context.Context) error {
 		s.waiting.Remove(element)
 	}
 	return err
+}
+
+func (s *slots) hasWaiters() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.waiting.Len() > 0
 }
 
 func (s *slots) free() {

@@ -163,6 +163,8 @@ pub(crate) enum Acquired {
         waited: Duration,
         /// Whether a wait ended while this very client held the lock.
         is_own: bool,
+        /// Whether this client's guarded calls waited behind their limit then.
+        is_at_call_limit: bool,
     },
     /// Nobody holds the lock, so there is nothing to resume.
     Free,

@@ -34,11 +34,12 @@ pub enum AcquireError {
     },
     /// The lock was held for the whole wait. No key of this call remains.
     #[error(
-        "acquiring {}: {} still holds it after {}: {holder}; {}",
+        "acquiring {}: {} still holds it after {}: {holder}; {}{}",
         named(Some(key)),
         if *is_own { "this client itself" } else { "another client" },
         Measured(*waited),
-        end(*ttl_left, *is_own)
+        end(*ttl_left, *is_own),
+        if *is_at_call_limit { AT_CALL_LIMIT } else { "" }
     )]
     #[non_exhaustive]
     TimedOut {
@@ -54,6 +55,9 @@ pub enum AcquireError {
         /// Whether the holder is a guard of this same client: another task, or the caller itself.
         /// Always false after a single try.
         is_own: bool,
+        /// Whether this client's guarded calls waited behind `max_guarded_calls` at the lock's
+        /// server, which keeps each holder longer.
+        is_at_call_limit: bool,
     },
     /// The value at the key cannot be a lock, so waiting would never succeed. Either it is not a
     /// string, or it has no TTL and is a long string, JSON or XML.
@@ -284,6 +288,10 @@ const fn end(ttl_left: TtlLeft, is_own: bool) -> &'static str {
     }
 }
 
+/// The further advice of `TimedOut` while guarded calls wait behind their limit.
+const AT_CALL_LIMIT: &str = "; this client's guarded calls wait at their limit, which may delay the \
+                             holder: if the server has capacity to spare, raise max_guarded_calls";
+
 impl fmt::Display for NoQuorum {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { granted, needed, failed, .. } = self;
@@ -337,6 +345,7 @@ mod tests {
             holder: Holder::from_value(b"another library"),
             ttl_left: TtlLeft::Ends(Duration::from_secs(5)),
             is_own: false,
+            is_at_call_limit: false,
         };
         let message = error.to_string();
         assert!(message.contains("still holds it after 1.023s: "), "{message}");

@@ -108,6 +108,10 @@ impl Node for FaultyNode {
         Rc::clone(&self.node).link(key)
     }
 
+    fn is_at_call_limit(&self, key: &LockKey) -> bool {
+        self.node.is_at_call_limit(key)
+    }
+
     fn owner_of(&self, key: &LockKey) -> Option<super::Owner> {
         self.node.owner_of(key)
     }

@@ -127,6 +127,11 @@ pub(crate) trait Node: fmt::Debug {
         Box::pin(ready(Err(NodeError::new(self.name(), NodeErrorKind::UnknownCommand))))
     }
 
+    /// Whether guarded calls wait behind their limit at the server that has this lock.
+    fn is_at_call_limit(&self, _key: &LockKey) -> bool {
+        false
+    }
+
     /// Returns the link to the server that has this lock now. Without a key, returns the link to
     /// any of the node's servers.
     fn link(self: Rc<Self>, key: Option<&LockKey>) -> Rc<dyn Link>;

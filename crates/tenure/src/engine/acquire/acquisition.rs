@@ -46,6 +46,11 @@ pub(in crate::engine) trait Acquiring: 'static {
     /// Whether this client holds the lock. Examines every lease.
     fn holds(&self, key: &LockKey) -> bool;
 
+    /// Whether guarded calls wait behind their limit at this lock's server. A quorum has none.
+    fn is_at_call_limit(&self, _key: &LockKey) -> bool {
+        false
+    }
+
     /// Returns the flow control that limits the attempts at this lock's server or servers.
     fn flow(&self, key: &LockKey) -> Rc<Flow>;
 

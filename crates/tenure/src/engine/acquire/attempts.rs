@@ -98,7 +98,8 @@ pub(in crate::engine) async fn until_settled<P: Acquiring>(
                 // skips this check, since such calls are frequent and it examines every lease.
                 let is_own = request.wait != ONE_ATTEMPT && protocol.holds(&request.key);
                 let waited = clock::now().since(progress.began);
-                return Ok(Acquired::Held { held, waited, is_own });
+                let is_at_call_limit = protocol.is_at_call_limit(&request.key);
+                return Ok(Acquired::Held { held, waited, is_own, is_at_call_limit });
             }
             Decision::Free => {
                 contact.record_answer();

@@ -83,7 +83,8 @@ impl<P: Acquiring> Caller<'_, P> {
             Err(failure) => return Err(AcquireError::NoQuorum(failure.duplicate())),
         };
         let is_own = *observation.is_own.get_or_init(|| self.protocol.holds(&self.request.key));
-        Ok(Acquired::Held { held, waited: self.waited(), is_own })
+        let is_at_call_limit = self.protocol.is_at_call_limit(&self.request.key);
+        Ok(Acquired::Held { held, waited: self.waited(), is_own, is_at_call_limit })
     }
 
     /// The error of a caller whose time has ended during a backoff.

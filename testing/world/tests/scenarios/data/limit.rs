@@ -1,6 +1,6 @@
 //! How many guarded calls a client has at a server.
 
-use tenure::LockGuard;
+use tenure::{LockGuard, error::ErrorKind};
 use tenure_world::{Client, Task, World, timeout};
 
 use super::{LOG, MOMENT, NOT_WRITTEN, append, get, holder, is_data, setups};
@@ -108,6 +108,35 @@ fn a_timeout_at_the_limit_names_the_setting_if_a_higher_value_helps() {
 
         assert!(error.contains(NOT_WRITTEN), "{error}");
         assert_eq!(error.contains("raise max_guarded_calls"), is_named, "{error}");
+    }
+}
+
+#[test]
+fn a_busy_lock_names_the_limit_while_calls_wait_at_it() {
+    for (query, calls, is_named) in [
+        ("", 10 * PROMISED_CALLS, true),
+        ("", PROMISED_CALLS, false),
+        ("?max_guarded_calls=4096", 2 * 4_096, false),
+    ] {
+        // A wait of zero ends with the answer to its attempt, and a longer one by its deadline.
+        for wait in [ms(0), ms(150)] {
+            let world = World::new();
+            let server = world.server();
+            let (alice, guard) = holder(&world, &format!("{}{query}", server.url()), LONG);
+            let names_limit = || {
+                let error = world.finish(alice.lock("k").acquire_within(wait)).unwrap_err();
+                assert_eq!(error.kind(), ErrorKind::Busy);
+                error.to_string().contains("raise max_guarded_calls")
+            };
+            alice.route_to(&server).delay_replies(ms(100));
+            for _ in 0..calls {
+                world.start(get(guard.data(), LOG));
+            }
+
+            assert_eq!(names_limit(), is_named, "{calls} calls, {wait:?}");
+            world.advance(secs(5));
+            assert!(!names_limit());
+        }
     }
 }
 

@@ -125,13 +125,22 @@ impl DataPool {
         }
     }
 
-    /// Rewords the error of an attempt that was not sent, if it has timed out at the limit on calls
-    /// and that limit can be raised. Large requests never reach the default limit: they run out of
-    /// connections first.
+    /// Whether calls wait behind the limit, and a higher limit would let them out.
+    pub(in crate::node::redis) fn has_calls_at_limit(&self) -> bool {
+        self.is_at_limit() && !self.queue.borrow().is_empty()
+    }
+
+    /// Whether the limit on calls is reached, and can be raised. Large requests never reach the
+    /// default limit: they run out of connections first.
+    fn is_at_limit(&self) -> bool {
+        let limit = self.max_in_flight.get();
+        self.in_flight.get() >= limit && limit < *GUARDED_CALLS.end()
+    }
+
+    /// Rewords the error of an attempt that was not sent, if it has timed out at the limit on calls.
     fn naming_the_limit(&self, error: NodeError) -> NodeError {
         let limit = self.max_in_flight.get();
-        let is_at_limit = self.in_flight.get() >= limit && limit < *GUARDED_CALLS.end();
-        if error.kind() != NodeErrorKind::TimedOut || !is_at_limit {
+        if error.kind() != NodeErrorKind::TimedOut || !self.is_at_limit() {
             return error;
         }
         error.described_as("has not got the call in time").with_source(format!(

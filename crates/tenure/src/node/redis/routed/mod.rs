@@ -373,6 +373,10 @@ impl Node for RedisNode {
         }
     }
 
+    fn is_at_call_limit(&self, key: &LockKey) -> bool {
+        self.link_for(Some(key)).is_some_and(|link| link.data.has_calls_at_limit())
+    }
+
     fn owner_of(&self, key: &LockKey) -> Option<Owner> {
         let link = self.link_for(Some(key))?;
         let has_replicas = link.replicas.may_have_to_confirm();
