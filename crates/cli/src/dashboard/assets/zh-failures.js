@@ -272,8 +272,8 @@ export const FAILURES = new Map([
   ["cannot check logins now", "目前无法进行认证"],
   ["try again later", "稍后重试"],
   [
-    "a key's prefix may be missing; docs/acl.md lists the keys that a lock needs",
-    "key 可能缺少前缀，ACL 也可能缺少模式；docs/zh-CN/acl.md 列出了锁需要的 key",
+    "the user may lack a pattern with a brace, such as ~{lock:* beside ~lock:*, or a key's prefix may be missing, though adding one renames the lock; docs/acl.md lists the keys that a lock needs",
+    "用户可能缺少带花括号的模式，例如 `~lock:*` 之外还需要的 `~{lock:*`；也可能是 key 缺少前缀，但添加前缀等于给锁改名；docs/zh-CN/acl.md 列出了锁需要的 key",
   ],
   ["is in protected mode", "处于保护模式"],
   [
