@@ -4,7 +4,6 @@ use std::error::Error as _;
 
 use crate::{
     error::{NodeError, NodeErrorKind},
-    node::denies_key,
     phrase::{Phrase, phrase, verbatim},
 };
 
@@ -45,14 +44,6 @@ fn cause(error: &NodeError) -> Option<Phrase> {
 
 /// What to try after a trial lock has failed with this error.
 pub(super) fn advice(error: &NodeError) -> Phrase {
-    if error.source().is_some_and(|reply| denies_key(&reply.to_string())) {
-        return phrase!(
-            "permit_keys",
-            "either the key lacks its prefix, or the user's ACL lacks a pattern: beside `~shop:*`, \
-             a lock needs `~{{shop:*` and `~tenure:*` (docs/acl.md). Check the ACL first, since \
-             adding a prefix renames the lock"
-        );
-    }
     match error.hint() {
         Some(hint) => Phrase::quoting(hint),
         None => phrase!("check_address_and_log", "check the address, and the server's log"),

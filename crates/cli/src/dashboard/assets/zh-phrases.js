@@ -29,8 +29,6 @@ export const PHRASES = {
   refused: "服务器拒绝了 `{command}`",
 
   // The trial lock, and what a server offers.
-  permit_keys:
-    "可能是 key 缺少前缀，也可能是用户的 ACL 缺少模式：除了 `~shop:*`，锁还需要 `~{shop:*` 和 `~tenure:*`（见 docs/zh-CN/acl.md）。请先检查 ACL，因为加上前缀会给锁改名",
   check_address_and_log: "检查地址和服务器的日志",
   quorum_weakened: "多数派部署能容忍的故障少了一个：{reason}",
   grants_no_locks: "不授予锁：{reason}",

@@ -95,7 +95,7 @@ fn doctor_names_both_causes_of_a_denied_key_and_neither_for_a_denied_command() {
     };
     let examine = |code| doctor(&server).args(["shop:report"]).run().code(code).stdout;
     acl(&["resetkeys", "~shop:*"]);
-    assert_has(&examine(69), &["the key lacks its prefix", "ACL lacks a pattern", "`~{shop:*`"]);
+    assert_has(&examine(69), &["a pattern with a brace", "~{lock:*", "prefix may be missing"]);
     acl(&["~{shop:*", "~tenure:*"]);
     examine(0);
     acl(&["-eval", "-evalsha"]);
