@@ -66,6 +66,31 @@ func TestAFullServerGetsNoAttemptUntilItHasRoom(t *testing.T) {
 	})
 }
 
+func TestAPolicyThatIsSetLaterIsNoticedWithinTenSeconds(t *testing.T) {
+	everywhere(t, func(w *world) {
+		u := w.user()
+		w.isGranted(u.lock)
+
+		w.reportEviction(95, 1)
+		for range 19 {
+			time.Sleep(500 * time.Millisecond)
+			w.isGranted(u.lock)
+		}
+		time.Sleep(600 * time.Millisecond)
+
+		w.isRefusedForEviction(u.lock)
+	})
+}
+
+func TestAServerThatHidesItsLimitIsRefusedOnceItHasEvicted(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		w.answerLooks("used_memory:10\r\nmaxmemory_policy:volatile-lru\r\nevicted_keys:1\r\n")
+		_, err := w.user().lock.TryAcquire(w.Context())
+		w.fails(err, ErrUnavailable)
+		w.mentions(err, "does not show its maxmemory")
+	})
+}
+
 func TestAGrantBehindTheNewsOfAnEvictionIsUndone(t *testing.T) {
 	everywhere(t, func(w *world) {
 		w.reportEviction(10, 0)
@@ -177,7 +202,7 @@ func TestALookAddsNoRoundTripToALockOrAJob(t *testing.T) {
 		usual, looks := timesAndLooks("accepting", WithEvictionAccepted())
 		w.check(looks == 0, "a client that accepts eviction has made %d looks", looks)
 		times, looks := timesAndLooks("noeviction")
-		w.check(slices.Equal(times, usual) && looks == 1, "without a policy: %v and %d looks, want %v and 1", times, looks, usual)
+		w.check(slices.Equal(times, usual) && looks == 6, "without a policy: %v and %d looks, want %v and 6", times, looks, usual)
 		// The server is full, but has never evicted. Each lock has a look, and so have the two reads of each job.
 		w.reportEviction(99, 0)
 		times, looks = timesAndLooks("may evict")

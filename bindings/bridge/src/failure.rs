@@ -50,8 +50,12 @@ impl Failure {
     /// Returns the failure of a health check, or `None` if a majority of the servers would grant
     /// locks. The kind is `Invalid` if waiting cannot help, since too many servers deny access or
     /// have a permanent error.
+    ///
+    /// A server that evicts keys fails no check: it still renews leases, and a failed probe would
+    /// restart their holders.
     pub(crate) fn of_servers(reports: &[NodeReport]) -> Option<Self> {
-        let troubles: Vec<_> = reports.iter().filter_map(|one| one.trouble.as_ref()).collect();
+        let failing = reports.iter().filter(|one| !is_evicting(one));
+        let troubles: Vec<_> = failing.filter_map(|one| one.trouble.as_ref()).collect();
         let too_many = reports.len().div_ceil(2);
         if troubles.len() < too_many {
             return None;
@@ -77,6 +81,12 @@ impl Failure {
             _ => Self::new(cause.kind(), error),
         }
     }
+}
+
+/// Whether a server's only trouble is that it evicts keys.
+fn is_evicting(report: &NodeReport) -> bool {
+    let kind = report.trouble.as_ref().map(NodeError::kind);
+    report.eviction_policy.is_some() && kind == Some(NodeErrorKind::OutOfMemory)
 }
 
 fn explained(error: &NodeError) -> String {

@@ -66,23 +66,25 @@ const WARNINGS = new Map([
 ]);
 
 /**
- * The codes of the warnings that say why a job's loop got no run, by the name of their event. Each
- * concerns other scheduled times, so all are emitted. The loop itself limits their rate.
+ * The codes of the warnings that are emitted every time, by the name of their event. They say why
+ * new locks are refused, or why a job's loop got no run. The engine limits their rate.
  */
-const JOB_WARNINGS = new Map([
+const REPEATED_WARNINGS = new Map([
+  ["tenure.node.evicting", "TENURE_SERVER_EVICTS"],
   ["a scheduled time had no run: the job's lock was held, or not confirmed", "TENURE_JOB_MISSED"],
   ["a scheduled time passed without a run on this instance", "TENURE_JOB_MISSED"],
   ["the job's last attempt did not finish, and no retry is left", "TENURE_JOB_UNFINISHED"],
 ]);
 
 /**
- * Returns the default `onEvent`, which emits each of the `WARNINGS` once, and all `JOB_WARNINGS`.
+ * Returns the default `onEvent`, which emits each of the `WARNINGS` once, and all
+ * `REPEATED_WARNINGS`.
  * @internal
  */
 export function defaultOnEvent(): (event: ClientEvent) => void {
   const unused = new Map(WARNINGS);
   return ({ name, message, fields }) => {
-    const code = JOB_WARNINGS.get(name);
+    const code = REPEATED_WARNINGS.get(name);
     if (code) {
       process.emitWarning(message, { code });
     }

@@ -1,4 +1,6 @@
-"""The setting `eviction`. The engine's own tests have its effect."""
+"""Servers that evict keys, and the setting `eviction`. The engine's own tests have the rule."""
+
+import os
 
 import pytest
 import redis
@@ -24,3 +26,11 @@ def test_another_value_of_eviction_is_refused(url: str) -> None:
         tenure.Client(url, eviction=True)
     with pytest.raises(tenure.Invalid, match="`eviction` must be `accept`"):
         tenure.Client(url, eviction="yes")
+
+
+def test_ping_reports_a_server_that_evicts_keys_and_succeeds(key):
+    with tenure.Client(os.environ["TENURE_TEST_EVICTING_URL"]) as client:
+        [server] = client.ping()
+        assert "evicts keys" in server.trouble
+        with pytest.raises(tenure.Unavailable, match="evicts keys"):
+            client.lock(key).acquire(wait=0)

@@ -241,6 +241,8 @@ pub(crate) enum NodeWarning {
     NumberAhead,
     /// The server evicts keys when its memory is full.
     Evicts,
+    /// The server has evicted keys, so the client takes no new lock there.
+    Evicting,
     /// A replica keeps failing to confirm writes, which go on without it.
     ReplicaGivenUp,
     /// The server has replicas, but its `WAIT` does not work.
@@ -285,6 +287,7 @@ pub(crate) fn node_warning(node: &str, warning: NodeWarning, error_text: &str) {
         NodeWarning::Evicts => {
             warn!("evicts", "the server may evict locks when its memory is full");
         }
+        NodeWarning::Evicting => warn!("evicting", "new locks are refused"),
         NodeWarning::ReplicaGivenUp => warn!("replica_given_up", "writes go on without a replica"),
         NodeWarning::NoWait => warn!("no_wait", "the client cannot wait for the server's replicas"),
         NodeWarning::SlowReplicas => {
@@ -502,6 +505,7 @@ mod tests {
                 NodeWarning::ClockStepped,
                 NodeWarning::NumberAhead,
                 NodeWarning::Evicts,
+                NodeWarning::Evicting,
                 NodeWarning::ReplicaGivenUp,
                 NodeWarning::NoWait,
                 NodeWarning::SlowReplicas,

@@ -70,7 +70,7 @@ func (b *bench) answer(question []string) string {
 	yesOrNo := map[bool]string{true: "yes", false: "no"}
 	switch question[0] {
 	case "locks":
-		return map[Pressure]string{None: "granted", Full: "full", Rising: "rising"}[b.state.Pressure(b.now)]
+		return map[Pressure]string{None: "granted", Full: "full", LimitHidden: "limit-hidden", Rising: "rising"}[b.state.Pressure(b.now)]
 	case "look":
 		return yesOrNo[b.state.IsLookDue(b.now, false)]
 	case "look-for-job":

@@ -17,8 +17,11 @@ import (
 // State is what the looks at one server have shown about its eviction of keys. The zero value has had no look.
 type State struct {
 	// mayEvict says that the server's maxmemory-policy can evict keys.
-	mayEvict     bool
-	isNearlyFull bool
+	mayEvict bool
+	// isHarmless says that the last look has shown that the server cannot evict.
+	isHarmless bool
+	// fullness is why the server must be taken for full, or None if it has room.
+	fullness Pressure
 	// count is the server's evicted_keys at countedAt, if hasCount is set.
 	hasCount  bool
 	count     uint64
@@ -34,18 +37,19 @@ type Pressure string
 
 // The pressures, as they appear in messages.
 const (
-	None   Pressure = ""
-	Full   Pressure = "it uses over 90 % of its maxmemory"
-	Rising Pressure = "it has evicted some within the last minute"
+	None        Pressure = ""
+	Full        Pressure = "it uses over 90 % of its maxmemory"
+	LimitHidden Pressure = "it has evicted some, and does not show its maxmemory"
+	Rising      Pressure = "it has evicted some within the last minute"
 )
 
-// NeedsLooks reports whether any further look will be due. If not, the server is trusted.
-func (s State) NeedsLooks() bool { return s.nextLook != 0 }
+// MayEvict reports whether the server's policy can evict keys. If not, the server is trusted.
+func (s State) MayEvict() bool { return s.mayEvict }
 
 // IsLookDue reports whether a look must precede the next request. readsJob says that this request reads the record of
 // a job.
 func (s State) IsLookDue(now clock.Instant, readsJob bool) bool {
-	return s.NeedsLooks() && (readsJob || now >= s.nextLook)
+	return s.nextLook != 0 && (now >= s.nextLook || readsJob && !s.isHarmless)
 }
 
 // RecordLook records a look. The reply is nil if the server hides INFO.
@@ -55,12 +59,20 @@ func (s *State) RecordLook(now clock.Instant, reply any) {
 	// Without a limit of memory, no policy evicts anything.
 	isUnlimited := hasLimit && limit == 0
 	s.mayEvict = policy != "" && policy != "noeviction" && !isUnlimited
+	s.isHarmless = !s.mayEvict
 	s.nextLook = 0
-	if s.mayEvict {
+	// An operator may set the policy or the limit at any time.
+	if policy != "" {
 		s.nextLook = now.Add(lookInterval)
 	}
-	used, hasUsed := number(reply, "used_memory")
-	s.isNearlyFull = hasLimit && hasUsed && used >= limit-limit/10
+	switch used, hasUsed := number(reply, "used_memory"); {
+	case !hasLimit:
+		s.fullness = LimitHidden
+	case hasUsed && used >= limit-limit/10:
+		s.fullness = Full
+	default:
+		s.fullness = None
+	}
 	count, hasCount := number(reply, "evicted_keys")
 	if s.hasRisenTo(count, now) {
 		s.riseEnds = now.Add(riseLasts)
@@ -97,8 +109,8 @@ func (s State) HasEvicted() bool { return s.mayEvict && s.count > 0 }
 // Pressure returns why new acquisitions must be refused now, or [None].
 func (s State) Pressure(now clock.Instant) Pressure {
 	switch {
-	case s.HasEvicted() && s.isNearlyFull:
-		return Full
+	case s.HasEvicted() && s.fullness != None:
+		return s.fullness
 	case s.mayEvict && now < s.riseEnds:
 		return Rising
 	default:
@@ -114,8 +126,8 @@ func IsOnTime(now, scheduled time.Time) bool {
 }
 
 const (
-	// lookInterval is how old the last look may be while a server that may evict is in use. A look costs the server
-	// about as much as one lock.
+	// lookInterval is how old the last look may be while a server is in use. A look costs the server about as much as
+	// one lock.
 	lookInterval = 10 * time.Second
 	// retryPause is the pause after a look that has failed, as in Rust.
 	retryPause = 250 * time.Millisecond

@@ -21,8 +21,8 @@ import (
 
 // looks has what the looks at one primary have shown.
 type looks struct {
-	// areNeeded spares the requests to a trusted server the mutex and the clock.
-	areNeeded atomic.Bool
+	// mayEvict spares the requests to a trusted server the mutex and the clock.
+	mayEvict atomic.Bool
 
 	mu       sync.Mutex
 	eviction eviction.State
@@ -80,7 +80,7 @@ func (p pipeline) dueLook(ctx context.Context, now clock.Instant, calls []*call)
 }
 
 func (n *node) isEvictionLookDue(now clock.Instant, readsJob bool) bool {
-	return n.looks.areNeeded.Load() && n.looks.state().IsLookDue(now, readsJob)
+	return n.looks.state().IsLookDue(now, readsJob)
 }
 
 func (c *call) readsJob() bool {
@@ -112,7 +112,7 @@ func (n *node) recordEvictions(look *redis.Cmd) eviction.State {
 	} else {
 		l.eviction.RecordLook(now, look.Val())
 	}
-	l.areNeeded.Store(l.eviction.NeedsLooks())
+	l.mayEvict.Store(l.eviction.MayEvict())
 	if pressure := l.eviction.Pressure(now); before == eviction.None && pressure != eviction.None {
 		// Log from a new goroutine, since a log handler may block.
 		n.transport.tasks.Start(func() {
@@ -124,7 +124,7 @@ func (n *node) recordEvictions(look *redis.Cmd) eviction.State {
 
 // evictionRefusal returns why no new lock may be taken at this primary now, or nil.
 func (n *node) evictionRefusal() error {
-	if !n.looks.areNeeded.Load() {
+	if !n.looks.mayEvict.Load() {
 		return nil
 	}
 	if pressure := n.looks.state().Pressure(clock.Now()); pressure != eviction.None {

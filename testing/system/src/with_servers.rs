@@ -70,6 +70,8 @@ fn with_every_setup(tests: &mut Command, opens_quorum: bool) -> Result<bool, Tro
     }
     let server = || Server::builder(ServerKind::any()).tcp();
     let guarded = server().password(PASSWORD).start();
+    let evicting = server().args(EVICTS).start();
+    overfill(&evicting);
     let authority = Authority::new();
     let certificate = authority.sign(&["127.0.0.1", "localhost"]);
     let secure = server().tls(&certificate).start();
@@ -87,6 +89,7 @@ fn with_every_setup(tests: &mut Command, opens_quorum: bool) -> Result<bool, Tro
     tests.envs([
         ("TENURE_TEST_URL", plain.url()),
         ("TENURE_TEST_PASSWORD_URL", guarded.url().replace("://", &format!("://:{PASSWORD}@"))),
+        ("TENURE_TEST_EVICTING_URL", evicting.url()),
         ("TENURE_TEST_CLUSTER_URL", cluster.url()),
         ("TENURE_TEST_SENTINEL_URL", sentinels.url()),
         ("TENURE_TEST_QUORUM_URL", quorum.url()),
@@ -96,6 +99,18 @@ fn with_every_setup(tests: &mut Command, opens_quorum: bool) -> Result<bool, Tro
         ("TENURE_TEST_ADDR", addresses(plain.servers())),
     ]);
     passes(tests)
+}
+
+/// The settings of a small cache.
+const EVICTS: [&str; 4] = ["--maxmemory", "8mb", "--maxmemory-policy", "allkeys-lru"];
+
+/// Writes more than [`EVICTS`] permits, so that the server is full and has evicted keys.
+fn overfill(server: &Server) {
+    let page = "x".repeat(20_000);
+    let mut raw = server.raw();
+    for number in 0..600 {
+        drop(raw.cmd(&["SET", &format!("page:{number}"), &page]));
+    }
 }
 
 fn passes(tests: &mut Command) -> Result<bool, Trouble> {

@@ -20,7 +20,7 @@ export const OPTIONS = { ttl: TTL, nodeLimit: PATIENCE, minValidity: 10_000 };
 /** The password of `addressOf("password")`. The tests look for it in messages. */
 export const PASSWORD = "sesame";
 
-/** `setup` is password, cluster, sentinel, quorum, tls, twemproxy, postgres or mysql. */
+/** `setup` is password, evicting, cluster, sentinel, quorum, tls, twemproxy, postgres or mysql. */
 export function addressOf(setup) {
   return variable(`TENURE_TEST_${setup.toUpperCase()}_URL`);
 }

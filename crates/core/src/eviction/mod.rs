@@ -18,10 +18,13 @@ pub struct Eviction {
     policy: Option<String>,
     /// The server's `evicted_keys`, and when that was read.
     count: Option<(u64, Timestamp)>,
-    is_nearly_full: bool,
+    /// Why the server must be taken for full; `None` if it has room.
+    fullness: Option<Pressure>,
     /// Until when the last rise of the count refuses locks.
     rise_ends: Timestamp,
     next_look: Option<Timestamp>,
+    /// Whether the last look has shown that the server cannot evict.
+    is_harmless: bool,
 }
 
 /// Why a server may have evicted the key of a lock that is still held.
@@ -30,6 +33,8 @@ pub struct Eviction {
 pub enum Pressure {
     /// The server has evicted keys, and uses 90 % of its memory limit or more.
     Full,
+    /// The server has evicted keys, and hides its memory limit, so nothing shows that it has room.
+    LimitHidden,
     /// The server's count of evicted keys has risen within the last minute.
     Rising,
 }
@@ -39,19 +44,20 @@ impl Eviction {
     /// record of a job.
     #[must_use]
     pub fn is_look_due(&self, now: Timestamp, reads_job: bool) -> bool {
-        self.next_look.is_some_and(|due| reads_job || now >= due)
+        self.next_look.is_some_and(|due| now >= due || reads_job && !self.is_harmless)
     }
 
     /// Records a look. `reply` is empty if the server hides `INFO`.
     pub fn record_look(&mut self, now: Timestamp, reply: &str) {
         let limit = info::number(reply, "maxmemory");
+        let shown_policy = info::field(reply, "maxmemory_policy");
         // Without a limit of memory, no policy evicts anything.
-        let policy = info::field(reply, "maxmemory_policy")
-            .filter(|policy| *policy != "noeviction" && limit != Some(0));
+        let policy = shown_policy.filter(|policy| *policy != "noeviction" && limit != Some(0));
         self.policy = policy.map(|policy| Shown::new(policy).to_string());
-        self.next_look = policy.map(|_| now + LOOK_INTERVAL);
-        let memory = info::number(reply, "used_memory").zip(limit);
-        self.is_nearly_full = memory.is_some_and(|(used, limit)| used >= limit - limit / 10);
+        self.is_harmless = policy.is_none();
+        // An operator may set the policy or the limit at any time.
+        self.next_look = shown_policy.map(|_| now + LOOK_INTERVAL);
+        self.fullness = fullness(info::number(reply, "used_memory"), limit);
         let count = info::number(reply, "evicted_keys");
         if count.is_some_and(|count| self.has_risen_to(count, now)) {
             self.rise_ends = now + RISE_LASTS;
@@ -89,11 +95,16 @@ impl Eviction {
     /// Why new acquisitions must be refused now; `None` if they may go on.
     #[must_use]
     pub fn pressure(&self, now: Timestamp) -> Option<Pressure> {
-        if self.has_evicted() && self.is_nearly_full {
-            return Some(Pressure::Full);
+        if self.has_evicted() && self.fullness.is_some() {
+            return self.fullness;
         }
         (self.policy.is_some() && now < self.rise_ends).then_some(Pressure::Rising)
     }
+}
+
+fn fullness(used: Option<u64>, limit: Option<u64>) -> Option<Pressure> {
+    let Some(limit) = limit else { return Some(Pressure::LimitHidden) };
+    (used? >= limit - limit / 10).then_some(Pressure::Full)
 }
 
 /// Whether a job may start at `wall_us` although its record may have been evicted. Near its
@@ -104,8 +115,8 @@ pub fn is_on_time(wall_us: u64, scheduled_us: Option<u64>) -> bool {
     scheduled_us.is_some_and(|scheduled_us| wall_us.abs_diff(scheduled_us) <= ON_TIME_US)
 }
 
-/// How old the last look may be while a server that may evict is in use. A look costs the server
-/// about as much as one lock.
+/// How old the last look may be while a server is in use. A look costs the server about as much as
+/// one lock.
 const LOOK_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The pause after a look that has failed, which is that before any other feature is tried again.

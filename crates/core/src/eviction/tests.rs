@@ -56,6 +56,7 @@ impl Bench {
                 return match self.eviction.pressure(self.now) {
                     None => "granted",
                     Some(Pressure::Full) => "full",
+                    Some(Pressure::LimitHidden) => "limit-hidden",
                     Some(Pressure::Rising) => "rising",
                 };
             }

@@ -83,7 +83,8 @@ impl Inspecting for PrimaryProtocol {
             let node = &primary.node;
             let mut report = blank_report(node, key.as_ref(), answer.is_ok(), MAX_LIMIT).await;
             report.is_inconclusive = matches!(acknowledgement, Ok(false));
-            report.trouble = answer.and(acknowledgement).err();
+            let evicting = || Rc::clone(node).link(key.as_ref()).eviction_refusal();
+            report.trouble = answer.and(acknowledgement).err().or_else(evicting);
             if let Some((key, inspection)) = key.zip(inspection)
                 && let Ok(Inspection { fault: Some(fault), .. }) = inspection.await
             {

@@ -67,7 +67,8 @@ pub(super) fn examine(
                 marker = end_trial(&protocol, id, release, marker).await;
             }
             let node = protocol.voters.get(id);
-            let report = blank_report(node, key.as_ref(), marker.is_ok(), MAX_LIMIT).await;
+            let mut report = blank_report(node, key.as_ref(), marker.is_ok(), MAX_LIMIT).await;
+            report.trouble = protocol.voters.link(id).eviction_refusal();
             let inspection = match inspection {
                 Some(inspection) => inspection.await.ok(),
                 None => None,
@@ -148,7 +149,7 @@ fn judge_all(
                     voters.counter_error(id, inspection.last_number, wire::wall_us(&inspection))
                 }
             });
-            report.trouble = as_voter.err().or(at_lock);
+            report.trouble = as_voter.err().or(at_lock).or(report.trouble);
             report
         };
         examinations.await.into_iter().map(judge).collect()

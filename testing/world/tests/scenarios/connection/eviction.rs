@@ -108,6 +108,40 @@ fn a_full_server_grants_no_lock_whose_key_it_has_evicted() {
 }
 
 #[test]
+fn a_policy_that_is_set_later_is_noticed_within_ten_seconds() {
+    in_each(SETUPS, |world, deployment| {
+        let alice = world.client("alice", deployment.url());
+        let lock = alice.lock(KEY);
+        is_granted(world, &lock);
+
+        report(deployment, 95, 1);
+        for _ in 0..19 {
+            world.advance(ms(500));
+            drop(world.finish(lock.try_acquire()));
+        }
+        world.advance(ms(600));
+
+        is_refused(world, &lock);
+    });
+}
+
+#[test]
+fn a_report_names_the_evictions_without_a_trial() {
+    in_each(SETUPS, |world, deployment| {
+        let alice = world.client("alice", deployment.url());
+        let troubles = || {
+            world.advance(secs(10));
+            let reports = world.finish(alice.lock(KEY).nodes()).unwrap();
+            reports.iter().map(|it| Some(it.trouble.as_ref()?.kind())).collect::<Vec<_>>()
+        };
+        report(deployment, 95, 0);
+        assert!(troubles().iter().all(Option::is_none));
+        report(deployment, 95, 1);
+        assert!(troubles().iter().all(|kind| *kind == Some(NodeErrorKind::OutOfMemory)));
+    });
+}
+
+#[test]
 fn a_client_with_a_password_writes_nothing_to_a_full_server() {
     let world = World::new();
     let server = world.server();
@@ -310,7 +344,7 @@ fn a_look_adds_no_round_trip_to_a_lock_or_a_job() {
         (round_trips, looks.count())
     };
     let (usual, looks) = times_and_looks(false);
-    assert_eq!(looks, 1, "a server that cannot evict is looked at only on connecting");
+    assert_eq!(looks, 6, "at a server that cannot evict, only each lock after 11 s has a look");
     // Each lock has a look, and so have the two reads of each job.
     assert_eq!(times_and_looks(true), (usual, 18));
 }

@@ -45,11 +45,16 @@ impl LinkState {
         (!self.server.address.accepts_eviction).then_some(&self.eviction)
     }
 
-    fn eviction_refusal(&self, now: Timestamp) -> Option<NodeError> {
-        let cause = match self.heeded_eviction()?.pressure(now)? {
+    fn eviction_cause(&self, now: Timestamp) -> Option<&'static str> {
+        Some(match self.heeded_eviction()?.pressure(now)? {
             Pressure::Full => "it uses over 90 % of its maxmemory",
+            Pressure::LimitHidden => "it has evicted some, and does not show its maxmemory",
             Pressure::Rising => "it has evicted some within the last minute",
-        };
+        })
+    }
+
+    fn eviction_refusal(&self, now: Timestamp) -> Option<NodeError> {
+        let cause = self.eviction_cause(now)?;
         let error = self.server.error(NodeErrorKind::OutOfMemory);
         Some(error.reworded(Some(EVICTS), LOCK_ADVICE).with_source(cause))
     }
@@ -107,9 +112,11 @@ impl OpenLink<'_> {
         }
     }
 
-    /// Logs a warning if the look shows a new policy that evicts.
+    /// Logs a warning if the look shows a new policy that evicts, and another if locks begin to be
+    /// refused, since a call that waits shows no error.
     fn record_evictions(&mut self, look: Look) {
         self.session.is_looking = false;
+        let was_refusing = self.link.eviction_cause(self.now).is_some();
         let LinkState { eviction, server, .. } = &mut *self.link;
         let Look::Seen(reply) = look else { return eviction.record_failed_look(self.now) };
         let before = eviction.policy().map(str::to_owned);
@@ -117,6 +124,10 @@ impl OpenLink<'_> {
         if let Some(policy) = eviction.policy().filter(|it| before.as_deref() != Some(it)) {
             let error_text = format!("its maxmemory-policy is {policy}; set it to noeviction");
             event::node_warning(&server.name, NodeWarning::Evicts, &error_text);
+        }
+        if !was_refusing && let Some(cause) = self.link.eviction_cause(self.now) {
+            let words = format!("the server {EVICTS}: {cause}; {LOCK_ADVICE}");
+            event::node_warning(&self.link.server.name, NodeWarning::Evicting, &words);
         }
     }
 
