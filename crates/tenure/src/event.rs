@@ -245,6 +245,8 @@ pub(crate) enum NodeWarning {
     Evicting,
     /// A replica keeps failing to confirm writes, which go on without it.
     ReplicaGivenUp,
+    /// Replicas confirm no write, and cannot be given up yet.
+    StalledReplicas,
     /// The server has replicas, but its `WAIT` does not work.
     NoWait,
     /// The server's replicas keep delaying each write.
@@ -289,6 +291,9 @@ pub(crate) fn node_warning(node: &str, warning: NodeWarning, error_text: &str) {
         }
         NodeWarning::Evicting => warn!("evicting", "new locks are refused"),
         NodeWarning::ReplicaGivenUp => warn!("replica_given_up", "writes go on without a replica"),
+        NodeWarning::StalledReplicas => {
+            warn!("stalled_replicas", "writes wait for replicas that do not answer");
+        }
         NodeWarning::NoWait => warn!("no_wait", "the client cannot wait for the server's replicas"),
         NodeWarning::SlowReplicas => {
             warn!("slow_replicas", "each write waits for slow replicas");
@@ -507,6 +512,7 @@ mod tests {
                 NodeWarning::Evicts,
                 NodeWarning::Evicting,
                 NodeWarning::ReplicaGivenUp,
+                NodeWarning::StalledReplicas,
                 NodeWarning::NoWait,
                 NodeWarning::SlowReplicas,
             ] {

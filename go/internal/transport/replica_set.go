@@ -177,7 +177,7 @@ func (c *connection) applyRule(w openWait) replicas.Verdict {
 		n.leaveFormerPrimary()
 	}
 	s.needsWait.Store(s.rule.MustConfirm())
-	if warning.GaveUp != nil || warning.HasNoWait || warning.IsSlow {
+	if warning.GaveUp != nil || warning.IsStalled || warning.HasNoWait || warning.IsSlow {
 		// Log from a new goroutine, since a log handler may block.
 		n.transport.tasks.Start(func() { n.warnOfReplicas(warning) })
 	}
@@ -193,6 +193,11 @@ func (n *node) warnOfReplicas(warning replicas.Warning) {
 		}
 		logger.Warn("tenure: writes go on without a replica", "server", n.address, "replica", replica,
 			"advice", "a failover to it can lose locks and commits, so check that replica")
+	}
+	if warning.IsStalled {
+		logger.Warn("tenure: writes wait for replicas that do not answer", "server", n.address,
+			"advice", "no lock is granted or renewed until one answers, a failover ends, or they are given up; "+
+				"check the replicas and any sentinels")
 	}
 	if warning.HasNoWait {
 		logger.Warn("tenure: the client cannot wait for the server's replicas", "server", n.address,

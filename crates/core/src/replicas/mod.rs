@@ -48,6 +48,7 @@ pub struct Replicas {
     pause_ends: Timestamp,
     last_failure: Timestamp,
     slow_in_a_row: u32,
+    has_warned_of_stall: bool,
     has_warned_of_wait: bool,
     has_warned_of_delay: bool,
 }
@@ -132,6 +133,8 @@ pub enum Verdict {
 pub enum Warning {
     /// Writes go on without these replicas.
     GaveUp(Vec<Name>),
+    /// Writes keep waiting for replicas that cannot be given up, since one may be promoted.
+    Stalled,
     /// Writes go on without any replica, since `WAIT` does not work.
     NoWait,
     /// The replicas keep taking over 20 ms.
@@ -301,6 +304,7 @@ impl Replicas {
             Some(true) => Verdict::Lagging,
             Some(false) => Verdict::InDoubt,
         };
+        self.has_warned_of_stall &= verdict != Verdict::Confirmed;
         // Most tools acknowledge rarely, so wait for one only after it has taken a replica's place.
         let is_rival = |it: &&Follower<'_>| {
             !self.counts(it) && (!it.is_tool() || verdict != Verdict::Confirmed)
@@ -350,8 +354,12 @@ impl Replicas {
         self.slow_in_a_row = 0;
         let is_overdue = |it: &Counted| it.is_overdue(now, connected);
         let may_be_electing = !has_any_confirmed && may_be_electing(listing);
-        if !self.counted.iter().any(is_overdue) || !witness().blames_replicas(may_be_electing) {
+        if !self.counted.iter().any(is_overdue) {
             return None;
+        }
+        if !witness().blames_replicas(may_be_electing) {
+            let is_news = !mem::replace(&mut self.has_warned_of_stall, true);
+            return is_news.then_some(Warning::Stalled);
         }
         let is_lost = |it: &Counted| is_overdue(it) && it.unheard_since.is_some();
         self.has_lost_replica |= connected.is_some() && self.counted.iter().any(is_lost);

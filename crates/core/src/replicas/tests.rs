@@ -97,6 +97,7 @@ impl Bench {
         }
         self.warnings.extend(warning.map(|warning| match warning {
             Warning::GaveUp(names) => format!("gave-up-{}", list(names.iter().map(word))),
+            Warning::Stalled => "stalled".to_owned(),
             Warning::NoWait => "no-wait".to_owned(),
             Warning::Slow => "slow".to_owned(),
         }));

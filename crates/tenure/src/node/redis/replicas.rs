@@ -257,6 +257,7 @@ impl ReplicaSet {
                 let names: Vec<_> = names.iter().map(ToString::to_string).collect();
                 warn(NodeWarning::ReplicaGivenUp, &format!("{}; {GAVE_UP}", names.join(", ")));
             }
+            Some(Warning::Stalled) => warn(NodeWarning::StalledReplicas, STALLED),
             Some(Warning::NoWait) => warn(NodeWarning::NoWait, NO_WAIT),
             Some(Warning::Slow) => warn(NodeWarning::SlowReplicas, SLOW),
         }
@@ -287,6 +288,8 @@ const UNCONFIRMED_ADVICE: &str = "a failover may be under way, so try again; if 
                                   the replicas and any sentinels, or set ?replicas=N";
 
 const GAVE_UP: &str = "a failover to it can lose locks and commits, so check that replica";
+const STALLED: &str = "no lock is granted or renewed until one answers, a failover ends, or they \
+                       are given up; check the replicas and any sentinels";
 const NO_WAIT: &str = "a failover can lose locks and commits; permit WAIT and INFO (+wait and +info \
                        in an ACL), or accept that with ?replicas=0";
 const SLOW: &str = "they keep taking over 20 ms; if a distant one is never promoted, set \
