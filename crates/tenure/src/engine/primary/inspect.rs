@@ -83,13 +83,15 @@ impl Inspecting for PrimaryProtocol {
             let node = &primary.node;
             let mut report = blank_report(node, key.as_ref(), answer.is_ok(), MAX_LIMIT).await;
             report.is_inconclusive = matches!(acknowledgement, Ok(false));
-            let evicting = || Rc::clone(node).link(key.as_ref()).eviction_refusal();
-            report.trouble = answer.and(acknowledgement).err().or_else(evicting);
-            if let Some((key, inspection)) = key.zip(inspection)
+            report.trouble = answer.and(acknowledgement).err();
+            if let Some((key, inspection)) = key.clone().zip(inspection)
                 && let Ok(Inspection { fault: Some(fault), .. }) = inspection.await
             {
                 report.trouble.get_or_insert_with(|| NodeError::of_fault(node.name(), fault, &key));
             }
+            // Ask last, since in a cluster only the inspection has reached the lock's primary.
+            let evicting = || Rc::clone(node).link(key.as_ref()).eviction_refusal();
+            report.trouble = report.trouble.or_else(evicting);
             vec![report]
         })
     }
