@@ -16,7 +16,8 @@
 //!
 //! The crate `tenure` re-exports the types that users need. [`wire`] has the operations on them
 //! that only the engine needs, and [`topology`] has what the engine needs to find a lock's server.
-//! [`eviction`] and [`replicas`] judge a server by its replies to `INFO`, which [`info`] reads.
+//! [`primary`] judges a server by its replies to `INFO`, which [`info`] reads. It joins the rules in
+//! [`eviction`] and [`replicas`].
 
 mod attempt;
 mod backoff;
@@ -38,6 +39,7 @@ mod message;
 mod op;
 pub mod overload;
 mod policy;
+pub mod primary;
 mod queue;
 mod quorum;
 pub mod replicas;

@@ -1,33 +1,37 @@
 //! Model checker for the default rule about replicas: which of them must confirm a write. The rule
-//! is the real one, [`Replicas`].
+//! is the real one, [`Primary`].
 //!
 //! # What can happen
 //!
 //! A primary has two replicas and a migration tool. Each gets the writes in order, and lags by any
-//! amount. One may be absent at first. A follower falls silent, hangs up, and comes back. A client
-//! looks at the primary, and writes. Its `WAIT` returns or times out, and further acknowledgements
-//! may arrive before the look behind it. A partition cuts the primary off from the sentinels and
-//! from some replicas, while the client still reaches it. Or the primary's address moves to a replica,
-//! while the client's connection stays where it is. At any time, a replica is promoted.
+//! amount. One may be absent at first. A follower falls silent, hangs up, and comes back, perhaps
+//! without its data. A client looks at the primary, is idle, and writes. Its `WAIT` returns or times
+//! out, and further acknowledgements may arrive before the look behind it. A partition cuts the
+//! primary off from the sentinels and from some replicas, while the client still reaches it. Or the
+//! primary's address moves to a replica, or leads to both servers, while the client's connection
+//! stays where it is. At any time, a replica is promoted.
 //!
 //! # What must hold
 //!
 //! The promoted replica has each confirmed write ([`Kind::AcknowledgedButLost`]), unless the client
-//! has given it up, or has never seen it level with the primary. A replica that was working when a
-//! partition began, and at the client's last look, has no such excuse: the client must not give it
-//! up. Neither has one that came back and was promoted at a single address, from the next look on.
+//! has given it up and not seen it return, or has never seen it level with the primary. A replica
+//! that was working when a partition began, and at the client's last look, has no such excuse: the
+//! client must not give it up. Neither has one that the client has not seen, if it was promoted at a
+//! single address while the client was idle.
 //!
 //! # What is not modelled
 //!
-//! A replica that loses its data, or hangs up between a `WAIT` and the look behind it, which a
-//! server runs in one turn. Silence of 40 s, and the minute after which a replica counts again.
-//! What a client does once it has reconnected to a new primary, which `confirmation.rs` has.
+//! A replica that hangs up between a `WAIT` and the look behind it, which a server runs in one turn.
+//! The ends of the 40 s of silence and of the 15 s after a failover. The trials of a replica that
+//! lags, the checks of the address, and a user without `INFO`. What a client does at a new primary,
+//! which `confirmation.rs` has.
 
 use std::{fmt::Write as _, time::Duration};
 
 use tenure_core::{
     Timestamp,
-    replicas::{Listing, Replicas, Verdict, Wait, Warning, Witness},
+    primary::{Look, LookReply, Primary, Scope, ServerInfo, Settings},
+    replicas::{Verdict, Wait, Warning, Witness},
 };
 
 use crate::{
@@ -73,6 +77,8 @@ pub enum CountingFlaw {
     TrustsOldConnection,
     /// The client does not ask how often replicas have left.
     IgnoresDepartures,
+    /// The client does not read which history of writes a primary has.
+    IgnoresHistory,
 }
 
 /// What a partition does to the links of the replicas.
@@ -87,6 +93,10 @@ pub enum Partition {
     WithReplica,
     /// The links are reset, and a new connection to the address would lead to a new primary.
     AddressMoves,
+    /// The same, but a later connection may lead to the former primary again.
+    TwoPrimaries,
+    /// The links are reset, and the address stays with the former primary.
+    AllLeave,
 }
 
 /// Searches all states breadth first, so a violation is found with the fewest steps.
@@ -101,7 +111,7 @@ struct CountingModel {
 
 #[derive(Clone, Debug, Hash)]
 struct CountingState {
-    rule: Replicas,
+    rule: Primary,
     now: Timestamp,
     /// The primary's offset, which each write raises by one.
     offset: u8,
@@ -113,8 +123,9 @@ struct CountingState {
     /// When the client opened its connection.
     connected: Timestamp,
     partitioned_at: Option<Timestamp>,
-    /// How often a follower has hung up.
-    departures: u8,
+    /// How often a follower has connected.
+    arrivals: u8,
+    has_been_idle: bool,
     looks: u8,
     changes: u8,
 }
@@ -142,10 +153,10 @@ enum Standing {
     Protected,
     /// It was protected and working when a partition cut it off.
     CutOff,
-    /// It was working when the address moved, and the client had given up its last replica before.
-    Returned,
-    /// It was given up while it was listed, and so stays out for the rest of the run.
-    HeldOff,
+    /// It was working but not protected when the address moved, and the client has not written since.
+    LeftUnseen,
+    /// It was given up while it was heard, and so may miss each of its trials.
+    Lagging,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -153,10 +164,12 @@ enum Writer {
     Idle,
     Waiting {
         asked: usize,
+        timeout: Duration,
         sent: Timestamp,
     },
     Answered {
         asked: usize,
+        timeout: Duration,
         sent: Timestamp,
         count: usize,
     },
@@ -167,6 +180,7 @@ enum Writer {
 #[derive(Clone, Copy, Debug)]
 enum CountingStep {
     Look,
+    Idle,
     Write,
     WaitReturns,
     WaitTimesOut,
@@ -175,7 +189,9 @@ enum CountingStep {
     FallSilent(usize),
     HangUp(usize),
     Connect(usize),
+    Restart(usize),
     Partition,
+    GoBack,
     Promote(usize),
 }
 
@@ -188,7 +204,11 @@ impl World for CountingModel {
             |link| ModelFollower { offset: 1, link, standing: Standing::Unseen, is_missed: false };
         let tool = if self.config.has_tool { ModelLink::Up } else { ModelLink::Gone };
         CountingState {
-            rule: Replicas::default(),
+            rule: Primary::new(Settings {
+                accepts_eviction: false,
+                counts_replicas: true,
+                is_at_single_address: !self.config.has_sentinels,
+            }),
             now: Timestamp::default() + Duration::from_secs(100),
             offset: 1,
             confirmed: 0,
@@ -196,7 +216,8 @@ impl World for CountingModel {
             writer: Writer::Idle,
             connected: Timestamp::default(),
             partitioned_at: None,
-            departures: 0,
+            arrivals: 2 + u8::from(self.config.has_tool),
+            has_been_idle: false,
             looks: 0,
             changes: 0,
         }
@@ -208,6 +229,8 @@ impl World for CountingModel {
                 steps.extend((state.looks < self.config.looks).then_some(CountingStep::Look));
                 let may_write = state.looks > 0 && state.offset <= self.config.writes;
                 steps.extend(may_write.then_some(CountingStep::Write));
+                let may_idle = self.has_moved_address(state) && !state.has_been_idle;
+                steps.extend(may_idle.then_some(CountingStep::Idle));
                 let may_part = self.config.partition.is_some() && state.partitioned_at.is_none();
                 steps.extend(may_part.then_some(CountingStep::Partition));
             }
@@ -216,7 +239,10 @@ impl World for CountingModel {
             }
             Writer::Waiting { .. } => steps.push(CountingStep::WaitTimesOut),
             Writer::Answered { .. } => steps.push(CountingStep::Judge),
-            Writer::Moved => {}
+            Writer::Moved => {
+                let has_two = self.config.partition == Some(Partition::TwoPrimaries);
+                steps.extend(has_two.then_some(CountingStep::GoBack));
+            }
         }
         for index in 0..if self.config.has_tool { 3 } else { 2 } {
             self.steps_of_follower(state, index, steps);
@@ -228,15 +254,12 @@ impl World for CountingModel {
             CountingStep::Look => {
                 state.looks += 1;
                 state.now = state.now + Duration::from_secs(1);
-                let witness = self.witness(state);
-                let reply = state.info() + &self.statistics(state);
-                let listing = Listing::read(&reply);
-                state.rule.record_look(state.now, state.now, &listing, || witness);
-                state.record_look();
+                self.look(state, None);
             }
-            CountingStep::Write => state.write(),
-            CountingStep::WaitReturns => state.end_wait(Duration::ZERO),
-            CountingStep::WaitTimesOut => state.end_wait(TIMEOUT),
+            CountingStep::Idle => state.be_idle(),
+            CountingStep::Write => self.write(state),
+            CountingStep::WaitReturns => state.end_wait(false),
+            CountingStep::WaitTimesOut => state.end_wait(true),
             CountingStep::Judge => self.judge(state),
             CountingStep::Replicate(index) => state.followers[index].offset += 1,
             CountingStep::FallSilent(index) => {
@@ -244,7 +267,13 @@ impl World for CountingModel {
             }
             CountingStep::HangUp(index) => state.change(index, ModelLink::Gone),
             CountingStep::Connect(index) => state.change(index, ModelLink::Up),
+            CountingStep::Restart(index) => state.restart(index),
             CountingStep::Partition => self.partition(state),
+            CountingStep::GoBack => {
+                if self.greet(state, self.info(state)) {
+                    state.writer = Writer::Idle;
+                }
+            }
             CountingStep::Promote(index) => return state.check_promotion(index),
         }
         Ok(())
@@ -252,7 +281,7 @@ impl World for CountingModel {
 
     fn in_words(_: &CountingState, step: CountingStep, after: &CountingState) -> String {
         let offsets = after.followers.map(|follower| follower.offset);
-        let counted: Vec<_> = after.rule.counted().map(ToString::to_string).collect();
+        let counted: Vec<_> = after.rule.replicas().counted().map(ToString::to_string).collect();
         let CountingState { offset, confirmed, .. } = after;
         format!("{step:?}  [{offset}, confirmed {confirmed}, followers {offsets:?}, {counted:?}]")
     }
@@ -287,23 +316,27 @@ impl CountingModel {
             ModelLink::Up => CountingStep::FallSilent(index),
             ModelLink::SilentSince(_) | ModelLink::Gone => CountingStep::Connect(index),
         });
-        steps.extend((link != ModelLink::Gone).then_some(CountingStep::HangUp(index)));
+        steps.push(match link {
+            ModelLink::Gone => CountingStep::Restart(index),
+            ModelLink::Up | ModelLink::SilentSince(_) => CountingStep::HangUp(index),
+        });
     }
 
     fn partition(&self, state: &mut CountingState) {
         state.partitioned_at = Some(state.now);
         let cut = if self.config.partition == Some(Partition::WithReplica) { 1 } else { 2 };
-        let link =
-            if self.moves_address() { ModelLink::Gone } else { ModelLink::SilentSince(state.now) };
-        let is_watching = self.moves_address() && state.rule.watches_departures();
+        let is_reset = self.moves_address() || self.config.partition == Some(Partition::AllLeave);
+        let link = if is_reset { ModelLink::Gone } else { ModelLink::SilentSince(state.now) };
+        // The first write takes the first count, and a write that is being repeated may have passed
+        // its new connection already.
+        let is_watching = self.moves_address() && state.confirmed == state.offset;
         for follower in &mut state.followers[..cut] {
             if follower.link != ModelLink::Up {
                 continue;
             }
             follower.link = link;
-            state.departures += u8::from(link == ModelLink::Gone);
-            if is_watching && follower.standing == Standing::Unseen {
-                follower.standing = Standing::Returned;
+            if is_watching && matches!(follower.standing, Standing::Unseen | Standing::Lagging) {
+                follower.standing = Standing::LeftUnseen;
             }
             // One that has missed the last write or look was failing before, perhaps by its own fault.
             let was_failing = state.confirmed < state.offset || follower.is_missed;
@@ -313,16 +346,56 @@ impl CountingModel {
         }
     }
 
-    /// The lines of `INFO` that show how often followers have left.
-    fn statistics(&self, state: &CountingState) -> String {
-        if !self.moves_address() || self.config.flaw == Some(CountingFlaw::IgnoresDepartures) {
-            return String::new();
-        }
-        format!("sync_full:{}\r\nsync_partial_ok:0\r\nconnected_slaves:0\r\n", state.departures)
+    fn moves_address(&self) -> bool {
+        matches!(self.config.partition, Some(Partition::AddressMoves | Partition::TwoPrimaries))
     }
 
-    fn moves_address(&self) -> bool {
-        self.config.partition == Some(Partition::AddressMoves)
+    fn has_moved_address(&self, state: &CountingState) -> bool {
+        self.moves_address() && state.partitioned_at.is_some()
+    }
+
+    /// The former primary's reply to `INFO replication`.
+    fn info(&self, state: &CountingState) -> String {
+        state.info() + self.history("master_replid:former\r\n")
+    }
+
+    fn history(&self, lines: &'static str) -> &'static str {
+        if self.config.flaw == Some(CountingFlaw::IgnoresHistory) { "" } else { lines }
+    }
+
+    fn look(&self, state: &mut CountingState, statistics: Option<String>) {
+        let witness = self.witness(state);
+        let look = Look { statistics, ..look_at(state.now, self.info(state)) };
+        _ = state.rule.record_look(state.now, &look, || witness);
+        state.record_look();
+    }
+
+    /// Returns whether the client accepts a new connection to a server with this reply.
+    fn greet(&self, state: &mut CountingState, reply: String) -> bool {
+        let witness = self.witness(state);
+        let look = look_at(state.now, reply);
+        !state.rule.record_greeting(state.now, &ServerInfo::default(), &look, || witness).refuse
+    }
+
+    fn write(&self, state: &mut CountingState) {
+        if let Some(due) = state.rule.take_due_look(state.now, false) {
+            let counts = self.config.flaw != Some(CountingFlaw::IgnoresDepartures);
+            let statistics = format!("cmdstat_psync:calls={}\r\n", state.arrivals);
+            self.look(state, (due.has_statistics && counts).then_some(statistics));
+        }
+        state.offset += 1;
+        for follower in &mut state.followers {
+            if follower.standing == Standing::LeftUnseen {
+                follower.standing = Standing::Unseen;
+            }
+        }
+        if !state.rule.standing().must_confirm {
+            state.confirmed = state.offset;
+            return;
+        }
+        let next = state.rule.next_wait(TIMEOUT);
+        state.writer =
+            Writer::Waiting { asked: next.asked, timeout: next.timeout, sent: state.now };
     }
 
     fn witness(&self, state: &CountingState) -> Witness {
@@ -334,38 +407,40 @@ impl CountingModel {
             since_heard: Some(silence),
             longest_silence: silence,
             is_failing_over: false,
+            known_replicas: 2,
+            is_any_awaited: false,
         }
     }
 
     fn judge(&self, state: &mut CountingState) {
-        let Writer::Answered { asked, sent, count } = state.writer else { return };
+        let Writer::Answered { asked, timeout, sent, count } = state.writer else { return };
         state.writer = Writer::Idle;
         let heeds_connection = !self.config.has_sentinels
             && self.config.flaw != Some(CountingFlaw::TrustsOldConnection);
         let wait = Wait {
             asked,
-            timeout: TIMEOUT,
+            timeout,
             sent,
             connected: heeds_connection.then_some(state.connected),
             round_trip: Duration::ZERO,
             count: Some(count),
         };
         let witness = self.witness(state);
-        // A reconnection precedes a `WAIT` that gives up a replica, and its look has statistics.
-        let reply = state.info() + &self.statistics(state);
-        let (verdict, warning) =
-            state.rule.judge(state.now, wait, &Listing::read(&reply), || witness);
+        let look = look_at(sent, self.info(state));
+        let (verdict, actions) = state.rule.judge(state.now, wait, Some(&look), || witness);
         state.record_look();
-        if let Some(Warning::GaveUp(names)) = warning {
+        if let Some(Warning::GaveUp(names)) = actions.warning {
             names.iter().for_each(|name| state.record_given_up(&name.to_string()));
         }
         if verdict == Verdict::InDoubt && !self.config.has_sentinels {
             state.connected = state.now;
-            if self.moves_address() && state.partitioned_at.is_some() {
+            if self.has_moved_address(state) {
+                let history = self.history("master_replid:new\r\nmaster_replid2:former\r\n");
+                self.greet(state, format!("role:master\r\n{history}"));
                 state.writer = Writer::Moved;
             }
         }
-        let counted = state.rule.counted().len();
+        let counted = state.rule.replicas().counted().len();
         let is_confirmed = match self.config.flaw {
             Some(CountingFlaw::TrustsNumber) => count >= counted,
             Some(CountingFlaw::SubtractsLeadingTools) => {
@@ -375,7 +450,8 @@ impl CountingModel {
             Some(
                 CountingFlaw::IgnoresSentinels
                 | CountingFlaw::TrustsOldConnection
-                | CountingFlaw::IgnoresDepartures,
+                | CountingFlaw::IgnoresDepartures
+                | CountingFlaw::IgnoresHistory,
             )
             | None => verdict == Verdict::Confirmed,
         };
@@ -386,12 +462,14 @@ impl CountingModel {
 }
 
 impl CountingState {
-    fn write(&mut self) {
-        self.offset += 1;
-        if self.rule.must_confirm() {
-            self.writer = Writer::Waiting { asked: self.rule.to_ask_for(), sent: self.now };
-        } else {
-            self.confirmed = self.offset;
+    /// Lets more time pass than any look or count lasts.
+    fn be_idle(&mut self) {
+        self.has_been_idle = true;
+        self.now = self.now + Duration::from_secs(4);
+        for follower in &mut self.followers {
+            if follower.standing == Standing::LeftUnseen && follower.offset == self.offset {
+                follower.standing = Standing::CutOff;
+            }
         }
     }
 
@@ -407,22 +485,33 @@ impl CountingState {
             && self.followers[..TOOL].iter().all(|it| it.offset < tool.offset)
     }
 
-    fn end_wait(&mut self, took: Duration) {
-        if let Writer::Waiting { asked, sent } = self.writer {
-            self.now = self.now + took;
-            self.writer = Writer::Answered { asked, sent, count: self.level() };
+    fn end_wait(&mut self, has_timed_out: bool) {
+        if let Writer::Waiting { asked, timeout, sent } = self.writer {
+            self.now = self.now + if has_timed_out { timeout } else { Duration::ZERO };
+            self.writer = Writer::Answered { asked, timeout, sent, count: self.level() };
         }
     }
 
     fn change(&mut self, index: usize, link: ModelLink) {
+        self.arrivals += u8::from(self.followers[index].link == ModelLink::Gone);
         self.followers[index].link = link;
-        self.departures += u8::from(link == ModelLink::Gone);
         self.changes += 1;
     }
 
-    /// The primary's reply to `INFO replication`.
+    /// Brings a follower back without its data, which nobody would promote until it has them again.
+    fn restart(&mut self, index: usize) {
+        self.change(index, ModelLink::Up);
+        let follower = &mut self.followers[index];
+        follower.offset = 0;
+        if follower.standing == Standing::Protected {
+            follower.standing = Standing::Unseen;
+        }
+    }
+
+    /// What the primary shows of its followers.
     fn info(&self) -> String {
-        let mut reply = format!("role:master\r\nmaster_repl_offset:{}\r\n", self.offset);
+        let mut reply = "role:master\r\nrepl_backlog_active:1\r\n".to_owned();
+        _ = write!(reply, "master_repl_offset:{}\r\n", self.offset);
         for (address, ModelFollower { offset, link, .. }) in ADDRESSES.iter().zip(self.followers) {
             let lag = match link {
                 ModelLink::Up => 0,
@@ -442,17 +531,15 @@ impl CountingState {
     /// notes those that it has missed.
     fn record_look(&mut self) {
         for follower in &mut self.followers {
-            follower.is_missed = match follower.link {
-                ModelLink::Up => false,
-                ModelLink::SilentSince(since) => self.now.since(since).as_secs() >= 2,
-                ModelLink::Gone => true,
-            };
+            follower.is_missed = follower.offset == 0
+                || match follower.link {
+                    ModelLink::Up => false,
+                    ModelLink::SilentSince(since) => self.now.since(since).as_secs() >= 2,
+                    ModelLink::Gone => true,
+                };
             let is_level = follower.link == ModelLink::Up && follower.offset == self.offset;
             if is_level && follower.standing == Standing::Unseen {
                 follower.standing = Standing::Protected;
-            }
-            if follower.standing == Standing::Returned && follower.offset == self.offset {
-                follower.standing = Standing::CutOff;
             }
         }
     }
@@ -460,10 +547,10 @@ impl CountingState {
     fn record_given_up(&mut self, name: &str) {
         let Some(index) = ADDRESSES.iter().position(|address| *address == name) else { return };
         let follower = &mut self.followers[index];
-        follower.standing = match (follower.standing, follower.link) {
-            (Standing::CutOff, _) => Standing::CutOff,
-            (_, ModelLink::Gone) => Standing::Unseen,
-            _ => Standing::HeldOff,
+        follower.standing = match follower.standing {
+            Standing::CutOff => Standing::CutOff,
+            _ if follower.is_missed => Standing::Unseen,
+            _ => Standing::Lagging,
         };
     }
 
@@ -476,6 +563,10 @@ impl CountingState {
         }
         Ok(())
     }
+}
+
+fn look_at(sent: Timestamp, reply: String) -> Look {
+    Look { scope: Scope::Replication, sent, reply: LookReply::Text(reply), statistics: None }
 }
 
 const ADDRESSES: [&str; 3] = ["a:1", "b:1", "tool:0"];

@@ -12,7 +12,7 @@ use std::time::Duration;
 use crate::{Shown, Timestamp, info};
 
 /// What the looks at one server have shown about its eviction of keys.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub struct Eviction {
     /// The server's `maxmemory-policy`, if that can evict keys.
     policy: Option<String>,
@@ -28,7 +28,7 @@ pub struct Eviction {
 }
 
 /// Why a server may have evicted the key of a lock that is still held.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[expect(clippy::exhaustive_enums, reason = "each reason needs its own message")]
 pub enum Pressure {
     /// The server has evicted keys, and uses 90 % of its memory limit or more.

@@ -6,19 +6,28 @@ use crate::info;
 
 /// What a reply to `INFO` shows of replication.
 #[derive(Clone, Debug, Default)]
-pub struct Listing<'a> {
-    pub(super) role: Role,
+pub(crate) struct Listing<'a> {
+    pub(crate) role: Role,
     /// The server's own replication offset.
     pub(super) offset: u64,
-    /// Those who are online and have acknowledged something, with the furthest ahead first. That
-    /// leaves out a replica that still loads its first copy.
+    /// `master_replid`, which names the server's history of writes. Empty if it is not shown.
+    pub(super) id: &'a str,
+    /// The `id` of the primary that this server has replaced.
+    pub(super) former_id: Option<&'a str>,
+    /// Whether the server has had a follower lately, by default within an hour. A backup is one too.
+    pub(super) has_backlog: bool,
+    /// How many replicas are connected, even if they still wait for their first copy.
+    pub(super) connected: usize,
+    /// Whether any follower is connected, even a tool.
+    pub(crate) has_follower: bool,
+    /// Whether a replica is listed in a form that does not show which writes it has.
+    pub(crate) has_uncountable: bool,
+    /// The followers that are online, with the furthest ahead first.
     pub(super) followers: Vec<Follower<'a>>,
-    /// How often a follower has left this server; `None` unless the reply has the section `stats`.
-    pub(super) departures: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Role {
+pub(crate) enum Role {
     /// The server hides the section, as proxies do.
     #[default]
     Hidden,
@@ -34,6 +43,7 @@ pub(super) struct Follower<'a> {
     /// How many followers at the same address are listed before this one. Behind a sidecar or NAT,
     /// all have one address, so they can only be told apart by how far they are.
     pub(super) rank: usize,
+    /// Zero until its first acknowledgement, as while it loads its first copy.
     offset: u64,
     /// The time since its last acknowledgement, in whole seconds. A healthy replica sends one each
     /// second.
@@ -41,25 +51,74 @@ pub(super) struct Follower<'a> {
 }
 
 impl<'a> Listing<'a> {
-    /// Reads a reply, which is empty if the server has refused `INFO`.
-    #[must_use]
-    pub fn read(reply: &'a str) -> Self {
-        let role = match info::field(reply, "role") {
-            None => return Self::default(),
-            Some("master") => Role::Primary,
-            Some(_) => Role::Replica,
-        };
-        let mut listed: Vec<_> = reply.lines().filter_map(Follower::read).collect();
-        listed.sort_by_key(|follower| Reverse(follower.offset));
-        let mut followers: Vec<Follower<'_>> = Vec::with_capacity(listed.len());
-        for follower in listed {
-            let shares_address =
-                |it: &&Follower<'_>| (it.ip, it.port) == (follower.ip, follower.port);
-            let rank = followers.iter().filter(shares_address).count();
-            followers.push(Follower { rank, ..follower });
+    /// Reads a reply to `INFO`.
+    pub(crate) fn read(reply: &'a str) -> Self {
+        let mut listing = Self::default();
+        for (name, value) in reply.lines().filter_map(|line| line.split_once(':')) {
+            match (name, value.trim()) {
+                ("role", "master") => listing.role = Role::Primary,
+                ("role", _) => listing.role = Role::Replica,
+                ("master_repl_offset", offset) => listing.offset = offset.parse().unwrap_or(0),
+                ("master_replid", id) => listing.id = id,
+                ("master_replid2", id) if id.contains(|digit| digit != '0') => {
+                    listing.former_id = Some(id);
+                }
+                ("repl_backlog_active", "1") => listing.has_backlog = true,
+                (name, fields) if name.starts_with("slave") => listing.read_follower(fields),
+                _ => {}
+            }
         }
-        let offset = info::number(reply, "master_repl_offset").unwrap_or(0);
-        Self { role, offset, followers, departures: departures(reply) }
+        listing.rank_followers();
+        listing
+    }
+
+    /// The listing that an answer to `WAIT` stands for, if the user may not run `INFO`.
+    pub(crate) fn of_unnamed(count: usize) -> Self {
+        let unnamed = |rank| Follower {
+            ip: UNNAMED,
+            port: UNNAMED,
+            rank,
+            offset: 1,
+            silence: Duration::ZERO,
+        };
+        let followers = (0..count.min(MOST_UNNAMED)).map(unnamed).collect();
+        Self { role: Role::Primary, connected: count, followers, ..Self::default() }
+    }
+
+    /// Reads fields such as `ip=10.0.0.1,port=6379,state=online,offset=14,lag=0`.
+    fn read_follower(&mut self, fields: &'a str) {
+        let field =
+            |name| fields.split(',').find_map(|it| it.strip_prefix(name)?.strip_prefix('='));
+        let (Some(ip), Some(port)) = (field("ip"), field("port")) else { return };
+        let is_tool = port == TOOL_PORT;
+        self.has_follower = true;
+        self.connected += usize::from(!is_tool);
+        // Azure Managed Redis is reported to list this placeholder instead of its replicas.
+        self.has_uncountable |= is_tool && ip == "0.0.0.0";
+        // Dragonfly shows no offset.
+        let Some(offset) = field("offset").and_then(|offset| offset.parse().ok()) else {
+            self.has_uncountable |= !is_tool;
+            return;
+        };
+        let silence = match field("state") {
+            // Kvrocks lists only those that are online, and its `lag` counts writes.
+            None => 0,
+            // The server takes the two times from different clocks, so the lag can be -1.
+            Some("online") => field("lag").and_then(|lag| lag.parse().ok()).unwrap_or(0),
+            Some(_) => return,
+        };
+        let silence = Duration::from_secs(silence);
+        self.followers.push(Follower { ip, port, rank: 0, offset, silence });
+    }
+
+    fn rank_followers(&mut self) {
+        self.followers.sort_by_key(|follower| Reverse(follower.offset));
+        for index in 1..self.followers.len() {
+            let (earlier, [follower, ..]) = self.followers.split_at_mut(index) else { return };
+            let shares_address =
+                |it: &&Follower<'_>| it.ip == follower.ip && it.port == follower.port;
+            follower.rank = earlier.iter().filter(shares_address).count();
+        }
     }
 
     pub(super) fn replicas(&self) -> impl Iterator<Item = &Follower<'a>> + Clone {
@@ -72,47 +131,44 @@ impl<'a> Listing<'a> {
         let Some(last) = count.checked_sub(1).and_then(|index| self.followers.get(index)) else {
             return &[];
         };
-        let level = self.followers.partition_point(|follower| follower.has_reached(last.offset));
+        let level = self.followers.partition_point(|follower| follower.offset >= last.offset);
         self.followers.get(..level).unwrap_or_default()
     }
-}
 
-/// The server counts each follower that connects as a sync, so those that it no longer has are gone.
-fn departures(reply: &str) -> Option<u64> {
-    let full = info::number(reply, "sync_full")?;
-    let partial = info::number(reply, "sync_partial_ok")?;
-    let connected = info::number(reply, "connected_slaves")?;
-    Some(full.saturating_add(partial).saturating_sub(connected))
-}
-
-impl<'a> Follower<'a> {
-    /// Reads a line such as `slave0:ip=10.0.0.1,port=6379,state=online,offset=14,lag=0`.
-    fn read(line: &'a str) -> Option<Self> {
-        let (_, fields) = line.strip_prefix("slave")?.split_once(':')?;
-        let field =
-            |name| fields.split(',').find_map(|it| it.strip_prefix(name)?.strip_prefix('='));
-        let offset = field("offset")?.parse().ok()?;
-        // The server takes the two times from different clocks, so the lag can be -1.
-        let lag: i64 = field("lag")?.parse().ok()?;
-        let silence = Duration::from_secs(u64::try_from(lag).unwrap_or(0));
-        let follower = Self { ip: field("ip")?, port: field("port")?, rank: 0, offset, silence };
-        (field("state")? == "online" && offset > 0).then_some(follower)
+    /// How often a replica has left this server, by its reply to `INFO commandstats`. Each one calls
+    /// `PSYNC` when it connects, while a backup calls `SYNC`. `CONFIG RESETSTAT` can make the result
+    /// negative.
+    pub(super) fn departures(&self, statistics: &str) -> i64 {
+        let fields = info::field(statistics, "cmdstat_psync").unwrap_or_default();
+        let calls = fields.split(',').find_map(|it| it.strip_prefix("calls=")?.parse().ok());
+        calls.unwrap_or(0_i64).saturating_sub_unsigned(self.connected as u64)
     }
+}
 
+impl Follower<'_> {
     /// Whether this is a migration tool. It names no port, and so cannot be promoted.
     pub(super) fn is_tool(&self) -> bool {
-        self.port == "0"
+        self.port == TOOL_PORT
     }
 
-    pub(super) const fn has_reached(&self, offset: u64) -> bool {
-        self.offset >= offset
+    /// Whether it has acknowledged anything, and so has loaded its first copy.
+    pub(super) const fn has_loaded(&self) -> bool {
+        self.offset > 0
     }
 
     /// Whether it still acknowledges, and so is neither cut off nor promoted.
     pub(super) fn is_heard(&self) -> bool {
-        self.silence < SILENT_FROM
+        self.has_loaded() && self.silence < SILENT_FROM
     }
 }
+
+/// The host and port of a replica that only `WAIT` has shown.
+pub(super) const UNNAMED: &str = "?";
+
+const TOOL_PORT: &str = "0";
+
+/// Bounds what a proxy's answer to `WAIT` can allocate.
+const MOST_UNNAMED: usize = 64;
 
 /// The silence from which a replica is no longer heard. The server rounds to whole seconds, so a
 /// healthy one shows 0 or 1.

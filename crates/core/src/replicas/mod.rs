@@ -1,49 +1,60 @@
 //! Which replicas must confirm a write, if the user has named no number.
 //!
-//! A client *counts* each replica that it sees in a reply to `INFO` (a *look*), and reports a write
-//! only once all counted replicas have it. It *gives up* a replica that keeps failing by its own
-//! fault. So a confirmed write is lost only if a replica that was given up, or never seen, is
-//! promoted.
+//! A client *counts* each replica from when a reply to `INFO` (a *look*) shows it online, and reports
+//! a write only once all counted replicas have it. It *gives up* a replica that keeps failing by its
+//! own fault, and counts it again when it answers. So a confirmed write is lost only if a replica that
+//! was given up, or never seen, is promoted. `address.rs` limits that loss at a single address.
+//!
+//! A replica that may still load its copy, or that has lagged, is *on trial*: it gets one short
+//! `WAIT`, and is *excused* without a warning if it misses that.
 //!
 //! A client that waits for a lock has no write to confirm, so its looks can show that a replica keeps
 //! failing. Otherwise each client in a queue would begin its own wait for a dead replica with its
 //! grant. But only a missed write gives a replica up, since the client may have to reconnect first.
 //!
-//! `testing/models/src/counting.rs` searches this code for lost writes. Go has the same rule, and
-//! both clients run the cases in `testing/replicas`.
+//! A process never waits for a replica that had left before its first call, unless the sentinels
+//! suspect a failover. Nothing dates such a departure, so each short-lived process would stall.
+//!
+//! [`Primary`](crate::primary::Primary) gives this rule its replies.
 
-mod address_checks;
+mod address;
+mod counted;
 mod listing;
-#[cfg(test)]
-mod tests;
 mod witness;
 
-use std::{fmt, mem, time::Duration};
+use std::{mem, time::Duration};
 
-use self::listing::{Follower, Role};
-pub use self::{address_checks::AddressChecks, listing::Listing, witness::Witness};
-use crate::{Shown, Timestamp};
+pub(crate) use self::{
+    address::Address,
+    listing::{Listing, Role},
+};
+use self::{counted::Counted, listing::Follower};
+pub use self::{counted::Name, witness::Witness};
+use crate::Timestamp;
 
 /// What a client has learned about the replicas of one primary.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Replicas {
     counted: Vec<Counted>,
-    /// The replicas that were given up although they were listed, and when each may count again.
-    held_off: Vec<(Name, Timestamp)>,
+    /// The replicas that were given up although they are listed.
+    excused: Vec<Excuse>,
     /// The followers that are not counted, but may answer the next `WAIT` in place of one that is.
     rivals: usize,
-    /// When the latest look at a primary was sent, and the offset that it has shown.
-    last_look: Option<(Timestamp, u64)>,
+    /// When the latest look at a primary was sent.
+    looked_at: Option<Timestamp>,
+    /// The `master_replid` that this look has shown.
+    history: String,
     /// `None` until the server has shown its role, since a proxy may hang up on `INFO`.
     next_look: Option<Timestamp>,
     has_looked: bool,
-    /// Whether a replica was given up at a single address while it was gone or silent.
-    has_lost_replica: bool,
-    /// How often a follower had left the primary by the latest look that shows this.
-    departures: Option<u64>,
-    /// When a look showed that a replica has come and left unseen, until the client has followed the
-    /// address. No write waits for that replica, since each client in a queue would do so in turn.
-    doubted_at: Option<Timestamp>,
+    /// From when a replica that has left unseen counts again.
+    next_unseen: Timestamp,
+    /// Whether a replica may connect and be promoted at any moment, so that each write needs a look.
+    expects_replica: bool,
+    /// Whether a replica is missing, and a sentinel that may be promoting it has yet to answer.
+    awaits_sentinel: bool,
+    /// When the first of the `WAIT`s was answered that have not worked in a row.
+    refused_at: Option<Timestamp>,
     /// Until when no replica is counted, because `WAIT` does not work.
     pause_ends: Timestamp,
     last_failure: Timestamp,
@@ -54,52 +65,18 @@ pub struct Replicas {
 }
 
 #[derive(Clone, Debug, Hash)]
-struct Counted {
+struct Excuse {
     name: Name,
-    /// When the first of the writes was sent that this replica has missed in a row.
-    failing_since: Option<Timestamp>,
-    /// When the first of the looks was answered that have shown it gone or silent in a row.
-    unheard_since: Option<Timestamp>,
-    /// Whether the looks have shown enough to give it up, so that no `WAIT` asks for it.
-    is_absent: bool,
-}
-
-impl Counted {
-    const fn new(name: Name) -> Self {
-        Self { name, failing_since: None, unheard_since: None, is_absent: false }
-    }
-
-    /// Whether it has failed for long enough to be given up. [`Wait`] describes `connected`.
-    fn is_overdue(&self, now: Timestamp, connected: Option<Timestamp>) -> bool {
-        let Some(failing_since) = self.failing_since else { return false };
-        // A replica that is not heard may have been promoted, so the client must first follow the
-        // address. Looks count only up to then, since they may come from the former primary.
-        let followed = connected.unwrap_or(now);
-        if self.unheard_since.is_some() && followed < failing_since {
-            return false;
-        }
-        now.since(failing_since) >= PATIENCE || self.was_long_unheard(followed)
-    }
-
-    /// Whether the looks had missed it for long enough by this time.
-    fn was_long_unheard(&self, at: Timestamp) -> bool {
-        self.unheard_since.is_some_and(|since| at.since(since) >= PATIENCE)
-    }
-}
-
-/// A replica, as its primary lists it. The default stands for one that the client has not seen.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Name {
-    ip: String,
-    port: String,
-    rank: usize,
+    /// When a replica that was heard, but has lagged, gets a trial. Any other counts again as soon
+    /// as it is heard.
+    trial_at: Option<Timestamp>,
 }
 
 /// A `WAIT` behind some writes, with its answer.
 #[derive(Clone, Copy, Debug)]
 #[expect(clippy::exhaustive_structs, reason = "the engine builds it")]
 pub struct Wait {
-    /// What [`Replicas::to_ask_for`] has returned.
+    /// The number of replicas that it has asked for.
     pub asked: usize,
     /// The timeout that the server was given.
     pub timeout: Duration,
@@ -137,6 +114,8 @@ pub enum Warning {
     Stalled,
     /// Writes go on without any replica, since `WAIT` does not work.
     NoWait,
+    /// Writes go on without a replica, since the server does not show which writes it has.
+    Uncountable,
     /// The replicas keep taking over 20 ms.
     Slow,
 }
@@ -147,9 +126,13 @@ impl Replicas {
     pub const REPEAT_FOR: Duration = Duration::from_secs(5);
 
     /// Whether each write needs a `WAIT`, and a verdict.
-    #[must_use]
-    pub const fn must_confirm(&self) -> bool {
-        !self.counted.is_empty() || self.doubted_at.is_some()
+    pub(crate) const fn must_confirm(&self) -> bool {
+        self.counts_any() || self.expects_replica || self.awaits_sentinel
+    }
+
+    /// Whether a `WAIT` would reveal that the primary was replaced.
+    pub(crate) const fn counts_any(&self) -> bool {
+        !self.counted.is_empty()
     }
 
     /// The replicas that must confirm each write.
@@ -169,28 +152,24 @@ impl Replicas {
         now < self.pause_ends
     }
 
-    /// Whether a replica was given up at a single address, and so may have become the primary.
-    #[must_use]
-    pub const fn has_lost_replica(&self) -> bool {
-        self.has_lost_replica
-    }
-
-    /// Whether a due look must have all sections of `INFO`. A replica that was given up may come
-    /// back and be promoted between two looks, and only the server's statistics show that.
-    #[must_use]
-    pub const fn watches_departures(&self) -> bool {
-        self.has_lost_replica && self.counted.is_empty()
-    }
-
     /// The number for the next `WAIT`.
-    #[must_use]
-    pub fn to_ask_for(&self) -> usize {
+    pub(crate) fn to_ask_for(&self) -> usize {
         self.counted.iter().filter(|replica| !replica.is_absent).count() + self.rivals
     }
 
+    /// The timeout of the next `WAIT`, which may take up to `timeout`.
+    pub(crate) fn limit(&self, timeout: Duration) -> Duration {
+        if self.counted.iter().any(|it| it.is_on_trial) { timeout.min(TRIAL) } else { timeout }
+    }
+
+    /// Whether looks are of use now.
+    pub(crate) fn takes_looks(&self, now: Timestamp) -> bool {
+        self.next_look.is_some() && !self.lacks_wait(now)
+    }
+
     /// Returns whether the next request must take a look along, and if so, plans the one after it.
-    pub fn take_due_look(&mut self, now: Timestamp) -> bool {
-        let is_due = self.next_look.is_some_and(|due| now >= due.max(self.pause_ends));
+    pub(crate) fn take_due_look(&mut self, now: Timestamp) -> bool {
+        let is_due = self.takes_looks(now) && self.next_look <= Some(now);
         if is_due {
             self.next_look = Some(now + LOOK_INTERVAL);
         }
@@ -198,7 +177,7 @@ impl Replicas {
     }
 
     /// Counts the new replicas in a look that was sent at `sent`, and notes those that it misses.
-    pub fn record_look(
+    pub(crate) fn record_look(
         &mut self,
         now: Timestamp,
         sent: Timestamp,
@@ -207,63 +186,84 @@ impl Replicas {
     ) {
         self.has_looked = true;
         // Looks overtake each other, and an old one may list a replica that has gone since.
-        if self.last_look.is_some_and(|(at, _)| sent < at) {
+        if self.looked_at > Some(sent) {
             return;
         }
         self.next_look = (listing.role != Role::Hidden).then(|| sent + LOOK_INTERVAL);
-        if listing.role != Role::Primary || sent < self.pause_ends {
+        if listing.role != Role::Primary || self.lacks_wait(sent) {
             return;
         }
-        let last_look = self.last_look.replace((sent, listing.offset));
-        self.held_off.retain(|(_, until)| sent < *until);
-        let gap = last_look.map_or(Duration::MAX, |(at, _)| sent.since(at));
-        let offset = last_look.map_or(0, |(_, offset)| offset.min(listing.offset));
-        // Begin only once a replica has caught up, or each write would wait for its backlog. A
-        // client that was idle for long knows no more than a new one.
-        let has_caught_up = listing.replicas().any(|it| it.has_reached(offset));
-        if has_caught_up || !self.counted.is_empty() || gap >= LONGEST_ELECTION {
-            self.count_new(listing);
+        let has_gap = self.looked_at.replace(sent).is_none_or(|at| sent.since(at) > PATIENCE);
+        if self.history != listing.id {
+            listing.id.clone_into(&mut self.history);
+            self.counted.iter_mut().for_each(|replica| replica.was_heard_here = false);
         }
-        // While the client was not looking, a replica may have come, and left to be promoted.
-        let counts_unseen = self.counted().any(|name| *name == Name::default());
-        if gap > PATIENCE && !counts_unseen && witness().suspects_primary() {
-            self.counted.push(Counted::new(Name::default()));
+        self.expects_replica |= listing.connected > 0 || listing.former_id.is_some();
+        self.expects_replica &= listing.has_backlog;
+        self.end_excuses(now, listing);
+        self.count_new(listing);
+        if has_gap || self.awaits_sentinel {
+            self.heed_sentinels(witness(), listing);
         }
+        self.counted.iter_mut().for_each(|replica| replica.record_look(now, listing, has_gap));
+        let is_any_overdue = self.counted.iter().any(|replica| replica.was_long_unheard(now));
+        let are_at_fault =
+            is_any_overdue && witness().blames_replicas(self.may_be_electing(now, listing));
         for replica in &mut self.counted {
-            if replica.name.is_heard_in(listing) {
-                replica.unheard_since = None;
-            } else if replica.unheard_since.is_none() || gap > PATIENCE {
-                // After a gap, nothing shows that a replica has stayed away.
-                replica.unheard_since = Some(now);
-            }
-            replica.is_absent = replica.was_long_unheard(now)
-                && witness().blames_replicas(may_be_electing(listing));
+            replica.is_absent = are_at_fault && replica.was_long_unheard(now);
         }
-        if let Some(departures) = listing.departures
-            && let Some(earlier) = self.departures.replace(departures)
-            && departures > earlier
-            && self.watches_departures()
-        {
-            self.doubted_at = Some(now);
-        }
+    }
+
+    /// Ends the excuse of each replica that has left, is heard again, or is due for a trial.
+    fn end_excuses(&mut self, now: Timestamp, listing: &Listing<'_>) {
+        self.excused.retain(|excuse| excuse.name.find_in(listing).is_some());
+        let is_over = |it: &mut Excuse| it.name.is_heard_in(listing) && it.trial_at <= Some(now);
+        let ended = self.excused.extract_if(.., is_over);
+        self.counted.extend(ended.map(|it| Counted::new(it.name, it.trial_at.is_some())));
     }
 
     fn count_new(&mut self, listing: &Listing<'_>) {
         for replica in listing.replicas().filter(|it| it.silence < LONGEST_ELECTION) {
-            let is_held_off = self.held_off.iter().any(|(name, _)| name.is(replica));
-            if !is_held_off && !self.counts(replica) {
-                self.counted.push(Counted::new(Name::of(replica)));
+            let is_excused = self.excused.iter().any(|excuse| excuse.name.is(replica));
+            if !is_excused && !self.counts(replica) {
+                self.counted.push(Counted::new(Name::of(replica), !replica.has_loaded()));
             }
         }
+    }
+
+    /// Forgets all replicas, and counts those of this listing.
+    pub(crate) fn count_only(&mut self, listing: &Listing<'_>) {
+        self.forget_all();
+        self.count_new(listing);
+    }
+
+    /// While the client was not looking, a replica may have come, and left to be promoted.
+    fn heed_sentinels(&mut self, witness: Witness, listing: &Listing<'_>) {
+        self.awaits_sentinel = witness.is_incomplete(listing.connected);
+        let counts_unseen = self.counted().any(|name| *name == Name::default());
+        if witness.suspects_primary() && !counts_unseen {
+            self.counted.push(Counted::default());
+        }
+    }
+
+    /// Counts a replica that has come and left between two looks, and returns whether it has done
+    /// so. One that cannot load its copy leaves every few seconds, and stalls writes only the first
+    /// time.
+    pub(crate) fn count_unseen(&mut self, now: Timestamp) -> bool {
+        let next_unseen = mem::replace(&mut self.next_unseen, now + PAUSE);
+        let is_news = now >= next_unseen && !self.lacks_wait(now);
+        if is_news {
+            self.counted.push(Counted { unheard_since: Some(now), ..Counted::default() });
+        }
+        is_news
     }
 
     fn counts(&self, follower: &Follower<'_>) -> bool {
         self.counted().any(|name| name.is(follower))
     }
 
-    /// Judges a `WAIT` by the look that has followed it on its connection. The `WAIT` must follow
-    /// a write, since any other succeeds without a replica.
-    pub fn judge(
+    /// Judges a `WAIT` by the look that has followed it on its connection.
+    pub(crate) fn judge(
         &mut self,
         now: Timestamp,
         wait: Wait,
@@ -274,32 +274,31 @@ impl Replicas {
         if listing.role == Role::Replica {
             return (Verdict::InDoubt, None);
         }
-        if let Some(doubted_at) = self.doubted_at {
-            if wait.connected.is_some_and(|connected| connected < doubted_at) {
-                return (Verdict::InDoubt, None);
-            }
-            self.doubted_at = None;
-            let verdict = if self.must_confirm() { Verdict::Lagging } else { Verdict::Confirmed };
-            return (verdict, Some(Warning::GaveUp(vec![Name::default()])));
+        if self.awaits_sentinel && listing.role == Role::Primary {
+            return (Verdict::Lagging, None);
         }
-        if self.counted.is_empty() {
+        if !self.counts_any() {
+            if self.must_confirm() && (wait.count.is_none() || listing.role == Role::Hidden) {
+                self.pause(now);
+            }
             return (Verdict::Confirmed, None);
         }
-        // A real `WAIT` reports too few only after its timeout. Some proxies always answer 0.
-        let took = now.since(wait.sent);
-        let is_real = |count: &usize| *count >= wait.asked || took >= wait.timeout / 2;
-        let Some(count) = wait.count.filter(is_real).filter(|_| listing.role == Role::Primary)
-        else {
-            return (Verdict::Confirmed, self.pause(now));
+        let Some(count) = wait.real_count(now).filter(|_| listing.role == Role::Primary) else {
+            return self.judge_refusal(now, wait.sent);
         };
+        self.refused_at = None;
         let confirmers = listing.confirmers(count);
         let has_any_confirmed = self.record_confirmers(now, wait.sent, confirmers);
+        if count < wait.asked {
+            self.excuse(now, listing, |replica| replica.is_on_trial);
+        }
         let warning = if self.failing().next().is_none() {
-            self.record_delay(took.saturating_sub(wait.round_trip))
+            self.record_delay(now.since(wait.sent).saturating_sub(wait.round_trip))
         } else {
             self.give_up_overdue(now, wait.connected, listing, has_any_confirmed, witness)
         };
-        let verdict = match self.failing().map(|name| name.is_heard_in(listing)).min() {
+        let only_lags = |it: &Counted| it.is_on_trial || it.name.is_heard_in(listing);
+        let verdict = match self.failing().map(only_lags).min() {
             None => Verdict::Confirmed,
             Some(true) => Verdict::Lagging,
             Some(false) => Verdict::InDoubt,
@@ -313,9 +312,24 @@ impl Replicas {
         (verdict, warning)
     }
 
+    /// Judges a `WAIT` that has not worked. A proxy also fails the open ones when its primary dies,
+    /// so only that of a later write shows that none works.
+    fn judge_refusal(&mut self, now: Timestamp, sent: Timestamp) -> (Verdict, Option<Warning>) {
+        let Some(refused_at) = self.refused_at.filter(|at| sent <= *at + Self::REPEAT_FOR) else {
+            self.refused_at = Some(now);
+            return (Verdict::Lagging, None);
+        };
+        if sent < refused_at {
+            return (Verdict::Lagging, None);
+        }
+        self.pause(now);
+        let is_news = !mem::replace(&mut self.has_warned_of_wait, true);
+        (Verdict::Confirmed, is_news.then_some(Warning::NoWait))
+    }
+
     /// The counted replicas that have missed the last write.
-    fn failing(&self) -> impl Iterator<Item = &Name> {
-        self.counted.iter().filter(|it| it.failing_since.is_some()).map(|it| &it.name)
+    fn failing(&self) -> impl Iterator<Item = &Counted> {
+        self.counted.iter().filter(|replica| replica.failing_since.is_some())
     }
 
     /// Records which counted replicas have a write, and returns whether any has it.
@@ -330,9 +344,7 @@ impl Replicas {
         let mut has_any_confirmed = false;
         for replica in &mut self.counted {
             if confirmers.iter().any(|it| replica.name.is(it)) {
-                replica.failing_since = None;
-                replica.unheard_since = None;
-                replica.is_absent = false;
+                replica.record_confirmation();
                 has_any_confirmed = true;
             } else {
                 replica.failing_since = replica.failing_since.filter(|_| continues).or(Some(sent));
@@ -352,29 +364,57 @@ impl Replicas {
         witness: impl FnOnce() -> Witness,
     ) -> Option<Warning> {
         self.slow_in_a_row = 0;
-        let is_overdue = |it: &Counted| it.is_overdue(now, connected);
-        let may_be_electing = !has_any_confirmed && may_be_electing(listing);
+        let is_overdue = |replica: &Counted| replica.is_overdue(now, connected);
         if !self.counted.iter().any(is_overdue) {
             return None;
         }
+        let may_be_electing = !has_any_confirmed && self.may_be_electing(now, listing);
         if !witness().blames_replicas(may_be_electing) {
             let is_news = !mem::replace(&mut self.has_warned_of_stall, true);
             return is_news.then_some(Warning::Stalled);
         }
-        let is_lost = |it: &Counted| is_overdue(it) && it.unheard_since.is_some();
-        self.has_lost_replica |= connected.is_some() && self.counted.iter().any(is_lost);
-        let overdue = self.counted.extract_if(.., |it| is_overdue(it));
-        let given_up: Vec<_> = overdue.map(|it| it.name).collect();
-        let listed = given_up.iter().filter(|name| listing.replicas().any(|it| name.is(it)));
-        self.held_off.extend(listed.map(|name| (name.clone(), now + PAUSE)));
-        Some(Warning::GaveUp(given_up))
+        Some(Warning::GaveUp(self.excuse(now, listing, is_overdue)))
     }
 
-    fn pause(&mut self, now: Timestamp) -> Option<Warning> {
-        self.counted.clear();
-        self.rivals = 0;
+    /// Stops counting some replicas, and returns their names.
+    fn excuse(
+        &mut self,
+        now: Timestamp,
+        listing: &Listing<'_>,
+        is_chosen: impl Fn(&Counted) -> bool,
+    ) -> Vec<Name> {
+        let chosen = self.counted.extract_if(.., |replica| is_chosen(replica));
+        let names: Vec<_> = chosen.map(|replica| replica.name).collect();
+        for name in &names {
+            if let Some(follower) = name.find_in(listing) {
+                let trial_at = follower.is_heard().then(|| now + TRIAL_INTERVAL);
+                self.excused.push(Excuse { name: name.clone(), trial_at });
+            }
+        }
+        names
+    }
+
+    /// Whether the replicas may be choosing another primary, or have done so. They are then all
+    /// silent, or have all just left: restarts take one at a time, but a failover takes all.
+    fn may_be_electing(&self, now: Timestamp, listing: &Listing<'_>) -> bool {
+        let may_stand = |it: &Follower<'_>| it.has_loaded() && it.silence < LONGEST_ELECTION;
+        let is_any_heard = listing.replicas().any(Follower::is_heard);
+        let are_silent = !is_any_heard && listing.replicas().any(may_stand);
+        let just_left = self.counted.iter().filter(|replica| replica.has_just_left(now)).count();
+        are_silent || just_left >= 2 && listing.connected == 0
+    }
+
+    fn pause(&mut self, now: Timestamp) {
+        self.forget_all();
         self.pause_ends = now + PAUSE;
-        (!mem::replace(&mut self.has_warned_of_wait, true)).then_some(Warning::NoWait)
+    }
+
+    fn forget_all(&mut self) {
+        self.counted.clear();
+        self.excused.clear();
+        self.rivals = 0;
+        self.expects_replica = false;
+        self.awaits_sentinel = false;
     }
 
     fn record_delay(&mut self, delay: Duration) -> Option<Warning> {
@@ -385,32 +425,13 @@ impl Replicas {
     }
 }
 
-/// Whether replicas are connected but all silent, so that they may have lost sight of the primary.
-fn may_be_electing(listing: &Listing<'_>) -> bool {
-    !listing.replicas().any(Follower::is_heard)
-        && listing.replicas().any(|it| it.silence < LONGEST_ELECTION)
-}
-
-impl Name {
-    fn of(follower: &Follower<'_>) -> Self {
-        Self { ip: follower.ip.to_owned(), port: follower.port.to_owned(), rank: follower.rank }
-    }
-
-    fn is(&self, follower: &Follower<'_>) -> bool {
-        self.ip == follower.ip && self.port == follower.port && self.rank == follower.rank
-    }
-
-    fn is_heard_in(&self, listing: &Listing<'_>) -> bool {
-        listing.replicas().any(|it| self.is(it) && it.is_heard())
-    }
-}
-
-impl fmt::Display for Name {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if *self == Self::default() {
-            return f.write_str("one that left unseen, perhaps to be promoted");
-        }
-        write!(f, "{}:{}", Shown::new(&self.ip), Shown::new(&self.port))
+impl Wait {
+    /// The number of replicas that have the writes; `None` if this `WAIT` has not worked.
+    fn real_count(self, now: Timestamp) -> Option<usize> {
+        // Kvrocks refuses to wait for no replica.
+        let count = self.count.or_else(|| (self.asked == 0).then_some(0))?;
+        // A real `WAIT` reports too few only after its timeout. Some proxies always answer 0.
+        (count >= self.asked || now.since(self.sent) >= self.timeout / 2).then_some(count)
     }
 }
 
@@ -425,9 +446,19 @@ const PATIENCE: Duration = Duration::from_secs(3);
 /// (30 s) and of a cluster (15 s), with the election that follows.
 const LONGEST_ELECTION: Duration = Duration::from_secs(40);
 
-/// How long the client leaves alone a listed replica that it has given up, or a `WAIT` that does
-/// not work. Each new try may stall all writes again.
-const PAUSE: Duration = Duration::from_secs(60);
+/// How long a former primary may keep its role after a manual failover. Sentinel needs 11 s.
+const LONGEST_SWITCH: Duration = Duration::from_secs(15);
+
+/// The longest `WAIT` for a replica that is on trial.
+const TRIAL: Duration = Duration::from_millis(250);
+
+/// The time between two trials of a replica that lags.
+const TRIAL_INTERVAL: Duration = Duration::from_secs(5);
+
+/// How long the client leaves alone a command that does not work, since each new try may stall all
+/// writes or fill the server's log. It is also the default `repl-timeout`, after which the server
+/// drops a frozen replica.
+pub(crate) const PAUSE: Duration = Duration::from_secs(60);
 
 /// The delay from which a confirmation is slow. Replicas in one region take a few milliseconds.
 const SLOW: Duration = Duration::from_millis(20);

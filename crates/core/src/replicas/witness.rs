@@ -22,17 +22,28 @@ pub enum Witness {
         longest_silence: Duration,
         /// Whether a sentinel is replacing the primary.
         is_failing_over: bool,
+        /// The most replicas that any sentinel knows, including dead ones.
+        known_replicas: usize,
+        /// Whether a sentinel may be about to answer for the first time since the client was idle.
+        is_any_awaited: bool,
     },
 }
 
 impl Witness {
     /// Whether the sentinels may be promoting a replica, which has then left the primary already.
     pub(super) fn suspects_primary(self) -> bool {
-        let Self::Sentinels { since_heard, longest_silence, is_failing_over } = self else {
+        let Self::Sentinels { since_heard, longest_silence, is_failing_over, .. } = self else {
             return false;
         };
         let is_missed = since_heard.is_none_or(|since| since >= SUSPECT_FROM);
         is_failing_over || is_missed && longest_silence >= SUSPECT_FROM
+    }
+
+    /// Whether a replica is missing from the `connected` ones, while a sentinel has yet to answer.
+    /// Only the sentinel that leads a failover knows of it.
+    pub(super) const fn is_incomplete(self, connected: usize) -> bool {
+        let Self::Sentinels { known_replicas, is_any_awaited, .. } = self else { return false };
+        is_any_awaited && known_replicas > connected
     }
 
     /// Whether replicas that fail to confirm are at fault themselves. `may_be_electing` says that

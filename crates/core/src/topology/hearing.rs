@@ -15,6 +15,8 @@ pub struct Hearing {
     pub silence: Duration,
     /// Whether this sentinel leads a failover.
     pub is_failing_over: bool,
+    /// How many replicas the sentinel knows, including dead ones.
+    pub replicas: usize,
 }
 
 impl Hearing {
@@ -24,7 +26,13 @@ impl Hearing {
         let silence = text(field(fields, "last-ok-ping-reply")?)?.parse().ok()?;
         let flags = field(fields, "flags").and_then(text).unwrap_or_default();
         let is_failing_over = flags.split(',').any(|flag| flag == "failover_in_progress");
-        Some(Self { reported: now, silence: Duration::from_millis(silence), is_failing_over })
+        let replicas = field(fields, "num-slaves").and_then(|count| text(count)?.parse().ok());
+        Some(Self {
+            reported: now,
+            silence: Duration::from_millis(silence),
+            is_failing_over,
+            replicas: replicas.unwrap_or(0),
+        })
     }
 
     /// The time from the last known sign of life until `now`.

@@ -233,7 +233,7 @@ impl GuardedCall {
     async fn may_have_former_primary(&self) -> bool {
         let engine = self.leases.all().first().and_then(|lease| lease.engine().upgrade());
         let Some(engine) = engine else { return false };
-        engine.owner_of(&self.lock).await.is_some_and(|owner| owner.has_lost_replica)
+        engine.owner_of(&self.lock).await.is_some_and(|owner| owner.may_have_former_primary)
     }
 }
 

@@ -43,7 +43,7 @@ impl Confirmer {
                 let reason = "its primary is not known, so nothing was sent; retry";
                 return Err(unavailable(lock, reason));
             };
-            let may_stray = carrier == Carrier::UsersClient && owner.has_lost_replica;
+            let may_stray = carrier == Carrier::UsersClient && owner.may_have_former_primary;
             let is_needed = owner.has_replicas || may_stray;
             confirmer = is_needed.then(|| Self { lease: lease.clone(), owner: owner.name });
         }

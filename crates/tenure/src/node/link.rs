@@ -116,6 +116,12 @@ pub(crate) trait Link: fmt::Debug {
         None
     }
 
+    /// Until when no caller may get a new lock here. It is in the past unless the client has just
+    /// seen the server restart.
+    fn grace_end(&self) -> Timestamp {
+        Timestamp::default()
+    }
+
     /// Whether replicas must acknowledge a grant now, before it is valid. The client gets that
     /// acknowledgement through a renewal.
     fn needs_acknowledgement(&self) -> bool {

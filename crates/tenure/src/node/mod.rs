@@ -75,9 +75,9 @@ pub(crate) struct Owner {
     pub(crate) name: Arc<str>,
     /// Whether replicas must confirm its writes, or that is not known yet.
     pub(crate) has_replicas: bool,
-    /// Whether a replica was given up that may have become the primary, while the user's own
-    /// connections still lead to the former one.
-    pub(crate) has_lost_replica: bool,
+    /// Whether another server may have become the primary, while the user's own connections still
+    /// lead to the former one.
+    pub(crate) may_have_former_primary: bool,
 }
 
 /// A node, which has one vote. It carries out each op at the server that has the op's lock. Used by

@@ -53,6 +53,7 @@ fn a_confirmed_write_is_at_each_replica_that_was_seen_and_not_given_up() {
             "Replicate",
             "FallSilent",
             "HangUp",
+            "Restart",
             "Promote",
         ]);
     }
@@ -102,10 +103,24 @@ fn a_waiter_confirms_nothing_at_a_primary_whose_address_has_moved() {
 }
 
 #[test]
-fn a_lost_replica_that_returns_and_is_promoted_between_two_looks_is_noticed() {
+fn a_replica_that_returns_and_is_promoted_while_the_client_is_idle_is_noticed() {
     let moved = CountingConfig { partition: Some(Partition::AddressMoves), changes: 3, ..REAL };
     assert_safe(moved);
     assert_loses_a_write(CountingConfig { flaw: Some(CountingFlaw::IgnoresDepartures), ..moved });
+}
+
+#[test]
+fn a_client_never_goes_back_to_a_primary_whose_successor_it_has_met() {
+    let two = CountingConfig { partition: Some(Partition::TwoPrimaries), changes: 1, ..REAL };
+    assert_safe(two);
+    assert_loses_a_write(CountingConfig { flaw: Some(CountingFlaw::IgnoresHistory), ..two });
+}
+
+#[test]
+fn replicas_that_all_leave_at_once_are_not_given_up() {
+    let left = CountingConfig { partition: Some(Partition::AllLeave), changes: 0, ..WAITER };
+    assert_safe(left);
+    assert_loses_a_write(CountingConfig { flaw: Some(CountingFlaw::IgnoresHistory), ..left });
 }
 
 #[test]

@@ -50,8 +50,6 @@ impl Redis {
         }
         if wants("stats") {
             lines.push(format!("evicted_keys:{evicted_keys}"));
-            lines.push(format!("sync_full:{}", replication.syncs));
-            lines.push("sync_partial_ok:0".to_owned());
             lines.push(format!("total_net_repl_input_bytes:{}", replication.received));
         }
         if wants("replication") {
@@ -64,6 +62,11 @@ impl Redis {
             lines.push(format!("master_replid:{}", replication.id));
             lines.push(format!("master_replid2:{:0>40}", replication.former_id));
             lines.push(format!("master_repl_offset:{}", replication.offset));
+            lines.push(format!("repl_backlog_active:{}", u8::from(replication.has_backlog)));
+        }
+        // This section is not among the usual ones, and has only the commands that were called.
+        if has(sections, "commandstats") && replication.syncs > 0 {
+            lines.push(format!("cmdstat_psync:calls={},usec=0", replication.syncs));
         }
         Value::bulk(lines.join("\r\n") + "\r\n")
     }

@@ -27,7 +27,7 @@ pub(crate) struct Replication {
     /// How often a replica has connected.
     pub(super) syncs: u64,
     /// Redis takes a new id when it creates its backlog, for its first replica.
-    has_backlog: bool,
+    pub(super) has_backlog: bool,
     pub(crate) replicas: BTreeMap<ServerId, Replica>,
 }
 

@@ -12,7 +12,7 @@ use std::{
     time::Duration,
 };
 
-use tenure_core::{LockKey, Op};
+use tenure_core::{LockKey, Op, Timestamp};
 use tokio::sync::Notify;
 
 use super::{
@@ -20,7 +20,7 @@ use super::{
     data::DataPool,
     directory::Directory,
     link::{Link, LinkCommand, LinkEvent, Notice, OpenLink, Purpose, RETRY_PAUSE},
-    replicas::ReplicaSet,
+    primary::KnownPrimary,
     request::{LinkId, Request},
     server::Server,
 };
@@ -43,8 +43,8 @@ pub(super) struct LinkHandle {
     /// The connections for guarded calls to the same server. They are closed when the link
     /// reconnects or is retired.
     pub(super) data: Rc<DataPool>,
-    /// The server's replicas, which its other link shares.
-    pub(super) replicas: Rc<ReplicaSet>,
+    /// What is known about the server, which its other link shares.
+    pub(super) primary: Rc<KnownPrimary>,
     link: RefCell<Link>,
     /// Wakes the link's task after a command. `None` while that task runs.
     task: RefCell<Option<Waker>>,
@@ -67,15 +67,15 @@ impl LinkHandle {
         server: Server,
         context: &Rc<NodeContext>,
         directory: &Rc<Directory>,
-        replicas: Rc<ReplicaSet>,
+        primary: Rc<KnownPrimary>,
         is_acknowledged: bool,
     ) -> Rc<Self> {
         let purpose = Purpose { is_acknowledged, is_vote: context.is_vote };
         Rc::new(Self {
             id,
-            link: RefCell::new(Link::new(id, server.clone(), purpose, Rc::clone(&replicas))),
-            data: DataPool::new(&server, context, directory, &replicas),
-            replicas,
+            link: RefCell::new(Link::new(id, server.clone(), purpose, Rc::clone(&primary))),
+            data: DataPool::new(&server, context, directory, &primary),
+            primary,
             server,
             context: Rc::clone(context),
             task: RefCell::default(),
@@ -293,27 +293,31 @@ impl LinkHandle {
 
 impl node::Link for LinkHandle {
     fn eviction_policy(&self) -> Option<String> {
-        self.read(Link::eviction_policy)
+        self.primary.eviction_policy()
     }
 
     fn eviction_refusal(&self) -> Option<NodeError> {
-        self.read(|link| link.eviction_refusal(clock::now()))
+        self.primary.eviction_refusal(clock::now())
     }
 
     fn evicted_record(&self) -> Option<NodeError> {
-        self.read(Link::evicted_record)
+        self.primary.evicted_record()
+    }
+
+    fn grace_end(&self) -> Timestamp {
+        self.primary.standing().grace_end
     }
 
     fn needs_acknowledgement(&self) -> bool {
-        self.replicas.must_confirm()
+        self.primary.must_confirm()
     }
 
     fn unconfirmed(&self) -> Option<NodeError> {
-        self.replicas.is_counted().then(|| self.replicas.unconfirmed())
+        self.primary.is_counted().then(|| self.primary.unconfirmed())
     }
 
     fn confirmers(&self) -> Confirmers {
-        self.replicas.confirmers(clock::now())
+        self.primary.confirmers(clock::now())
     }
 
     fn notifies_waiters(&self) -> bool {

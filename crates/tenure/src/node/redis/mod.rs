@@ -7,7 +7,7 @@
 //! handle            shares a link between its task and the engine
 //! link              turns commands into bytes, and messages into events; has no I/O
 //! data              the connections for guarded reads and commits, apart from the links
-//! replicas          which replicas must confirm a write, for all connections to a primary
+//! primary           what all connections know about a primary: replicas, evictions, restarts
 //! plain_connection  a connection for plain commands
 //! handshake         the login of every connection
 //! socket            the framed socket of every connection
@@ -47,10 +47,12 @@
 //! * A server that evicts keys grants a lock that is held. So the link looks at `INFO`, and refuses
 //!   new acquisitions while there is evidence of that (`link/looks.rs`).
 //! * A server that has restarted may grant a lock whose holder has not noticed that yet. So the
-//!   engine postpones its grants for a second (`node/instance.rs`).
+//!   engine postpones its grants for a second (`primary`).
 //! * A primary that is cut off accepts writes that a failover discards. So its replicas must confirm
-//!   each one (`replicas.rs`). If they are gone or silent, the link that waits for them reconnects,
+//!   each one (`primary/wait.rs`). If they are gone or silent, the link that waits for them reconnects,
 //!   and if it then meets another server, so does the other link.
+//! * An address may lead to a former primary again, as behind round robin. A new connection that
+//!   meets a server whose successor the client has seen is refused.
 //! * A server may refuse a feature only for a while. So every refusal expires (`link/facts.rs`).
 //! * A service or proxy may refuse `HELLO`, answer it in RESP2, or hang up. The requests pipelined
 //!   after it are answered or undone. The next connection sends `HELLO` alone and goes on in RESP2;
@@ -110,9 +112,8 @@ mod fault;
 mod handle;
 mod handshake;
 mod link;
-mod look;
 mod plain_connection;
-mod replicas;
+mod primary;
 mod request;
 mod resp;
 mod routed;

@@ -66,17 +66,21 @@ impl PlainConnection {
     }
 
     /// Connects to a primary for the user's data, logs in, and selects the locks' database.
-    pub(super) async fn socket_for_data(
+    pub(super) async fn for_data(
         server: &Server,
         context: &Rc<NodeContext>,
-    ) -> Result<Socket, NodeError> {
+    ) -> Result<Self, NodeError> {
         let address = Arc::clone(&server.address);
         let database = address.database;
         let plain = Self::greet(address, context, Decoder::for_data, database).await?;
         if plain.is_replica() {
             return Err(fault::of_replica(&server.name, &server.address));
         }
-        Ok(plain.socket)
+        Ok(plain)
+    }
+
+    pub(super) fn into_socket(self) -> Socket {
+        self.socket
     }
 
     /// Connects and performs the handshake. Like a link, it does without `HELLO` if the server

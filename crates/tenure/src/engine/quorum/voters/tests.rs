@@ -41,8 +41,7 @@ fn at(ms: u64) -> Timestamp {
 
 fn runs(node: &Known, id: &str, is_later: bool) {
     let id = (!id.is_empty()).then(|| id.into());
-    let grace_end = Timestamp::default();
-    node.instance.replace(Some(Rc::new(ServerInstance { id, is_later, grace_end })));
+    node.instance.replace(Some(Rc::new(ServerInstance { id, is_later })));
 }
 
 /// Why the node is ineligible at second `now` for a lock with a TTL of up to `longest` seconds.

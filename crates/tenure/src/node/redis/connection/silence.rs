@@ -89,7 +89,7 @@ impl SilenceWatch {
         deadline: impl Fn() -> Option<Timestamp>,
     ) -> Poll<Silence> {
         let timers = &link.context.timers;
-        let needs_heartbeat = self.may_die || link.replicas.is_watched();
+        let needs_heartbeat = self.may_die || link.primary.looks_with_heartbeats();
         loop {
             self.state = match &mut self.state {
                 WatchState::Idle if is_due => {

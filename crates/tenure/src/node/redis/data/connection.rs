@@ -9,7 +9,10 @@ use std::{
 };
 
 use bytes::BytesMut;
-use tenure_core::Timestamp;
+use tenure_core::{
+    Timestamp,
+    primary::{Look, Scope, ServerInfo},
+};
 
 use super::request::{DataReply, QueuedAttempt, out_of_step, read_reply};
 use crate::{
@@ -18,9 +21,8 @@ use crate::{
     node::redis::{
         context::NodeContext,
         credentials::LoggedIn,
-        look::Look,
         plain_connection::PlainConnection,
-        replicas::ReplicaSet,
+        primary::{KnownPrimary, look},
         resp::Incoming,
         server::Server,
         socket::{self, History, Socket},
@@ -42,13 +44,17 @@ impl DataConnection {
     pub(super) async fn open(
         server: &Server,
         context: &Rc<NodeContext>,
+        primary: &KnownPrimary,
     ) -> Result<Self, NodeError> {
         let began = clock::now();
-        let socket = PlainConnection::socket_for_data(server, context).await?;
+        let mut plain = PlainConnection::for_data(server, context).await?;
+        if primary.standing().may_have_former_primary {
+            refuse_replaced(&mut plain, primary).await?;
+        }
         Ok(Self {
             server: server.clone(),
             context: Rc::clone(context),
-            socket,
+            socket: plain.into_socket(),
             login: LoggedIn::with_current(&server.address),
             opening_time: clock::now().since(began),
             next_id: 1,
@@ -71,7 +77,7 @@ impl DataConnection {
     pub(super) async fn exchange(
         &mut self,
         batch: &[QueuedAttempt],
-        replicas: &ReplicaSet,
+        primary: &KnownPrimary,
     ) -> Result<Option<Vec<DataReply>>, NodeError> {
         let first_id = self.next_id;
         let mut out = BytesMut::new();
@@ -85,22 +91,18 @@ impl DataConnection {
         let scripts_size = out.len();
         let mut end_id = self.next_id;
         let mut wait = None;
-        if wants_wait && replicas.must_confirm() {
+        if wants_wait && primary.must_confirm() {
             // Opening a connection takes a few round trips, so this errs towards no warning.
             let round_trip = self.opening_time;
             // This connection may lead to a new primary while the links do not. So it counts as an
             // old one, which gives up no replica that may have been promoted.
             let connected = Some(Timestamp::default());
-            wait = Some(replicas.write_wait(
-                clock::now(),
-                connected,
-                WAIT_LIMIT,
-                round_trip,
-                &mut out,
-            ));
-            end_id += 1 + u64::from(replicas.is_counted());
+            let open =
+                primary.write_wait(clock::now(), connected, WAIT_LIMIT, round_trip, &mut out);
+            end_id += 1 + u64::from(open.has_look());
+            wait = Some(open);
         }
-        let mut look = None;
+        let mut look_reply = None;
         let wait_size = out.len() - scripts_size;
         let silence_limit = self.silence_limit(batch);
         let mut replies = Vec::with_capacity(batch.len());
@@ -122,8 +124,8 @@ impl DataConnection {
             if id < self.next_id {
                 replies.push(read_reply(&self.server, id, incoming)?);
             } else if id > self.next_id {
-                look = Some(Look::read(&incoming, &self.server));
-            } else if !wait.as_mut().is_some_and(|wait| replicas.record_answer(wait, &incoming)) {
+                look_reply = Some(look::read(&incoming, &self.server));
+            } else if !wait.as_mut().is_some_and(|wait| primary.record_answer(wait, &incoming)) {
                 return Err(out_of_step(&self.server, "WAIT"));
             }
             // Fail if all requests are answered before they were completely sent. A server does
@@ -138,7 +140,8 @@ impl DataConnection {
         busy_poll::reply_read();
         // An unconfirmed commit keeps its reply, and is then confirmed by its receipt.
         let has_written = replies.iter().any(|reply| matches!(reply, DataReply::Value(_)));
-        if has_written && wait.is_some_and(|it| replicas.judge(clock::now(), it, look).is_ok()) {
+        let confirms = |wait| primary.judge(clock::now(), wait, look_reply).error.is_none();
+        if has_written && wait.is_some_and(confirms) {
             replies = replies.into_iter().map(DataReply::confirmed).collect();
         }
         Ok(Some(replies))
@@ -184,6 +187,20 @@ impl DataConnection {
     pub(super) fn abort(self) {
         self.socket.abort();
     }
+}
+
+/// Fails if a new connection leads to a primary whose successor the client has met. The user's locks
+/// are not there, so each of its calls would fail.
+async fn refuse_replaced(
+    plain: &mut PlainConnection,
+    primary: &KnownPrimary,
+) -> Result<(), NodeError> {
+    let sent = clock::now();
+    // A refusal shows nothing, and a broken connection fails the first call.
+    let Ok(answer) = plain.ask(&[b"INFO", b"replication"]).await else { return Ok(()) };
+    let reply = look::read_answer(&answer);
+    let look = Look { scope: Scope::Replication, sent, reply, statistics: None };
+    primary.record_greeting(clock::now(), &ServerInfo::default(), &look)
 }
 
 /// Reads or writes some bytes, and returns how many. Reads first, since a server that has closed

@@ -18,7 +18,7 @@ use crate::{
     clock,
     error::{NodeError, NodeErrorKind},
     node::redis::{
-        context::NodeContext, directory::Directory, link::Form, replicas::ReplicaSet,
+        context::NodeContext, directory::Directory, link::Form, primary::KnownPrimary,
         server::Server,
     },
     runtime::task,
@@ -30,7 +30,7 @@ pub(in crate::node::redis) struct DataPool {
     server: Server,
     context: Rc<NodeContext>,
     directory: Rc<Directory>,
-    replicas: Rc<ReplicaSet>,
+    primary: Rc<KnownPrimary>,
     queue: RefCell<VecDeque<QueuedAttempt>>,
     /// A sender that wakes each idle connection, with the most recently used last. Dropping a
     /// sender closes its connection.
@@ -61,13 +61,13 @@ impl DataPool {
         server: &Server,
         context: &Rc<NodeContext>,
         directory: &Rc<Directory>,
-        replicas: &Rc<ReplicaSet>,
+        primary: &Rc<KnownPrimary>,
     ) -> Rc<Self> {
         Rc::new(Self {
             server: server.clone(),
             context: Rc::clone(context),
             directory: Rc::clone(directory),
-            replicas: Rc::clone(replicas),
+            primary: Rc::clone(primary),
             queue: RefCell::default(),
             idle: RefCell::default(),
             is_waking: Cell::new(false),
@@ -224,7 +224,7 @@ impl DataPool {
         // Verify the server as a link does, since its address may have been reused by another
         // deployment.
         let verified = self.directory.verify(&self.server.address);
-        let opened = DataConnection::open(&self.server, &self.context);
+        let opened = DataConnection::open(&self.server, &self.context, &self.primary);
         let error = match tokio::try_join!(verified, opened) {
             Ok(((), connection)) => return Some(connection),
             Err(error) => error,
@@ -262,7 +262,7 @@ impl DataPool {
         }
         self.in_flight.update(|count| count + batch.len());
         self.dispatch();
-        let exchanged = self.unless_aborted(connection.exchange(&batch, &self.replicas)).await;
+        let exchanged = self.unless_aborted(connection.exchange(&batch, &self.primary)).await;
         self.in_flight.update(|count| count - batch.len());
         match exchanged {
             Some(Ok(Some(replies))) => {

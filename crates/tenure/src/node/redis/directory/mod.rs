@@ -15,8 +15,8 @@ use std::{cell::OnceCell, rc::Rc, sync::Arc};
 
 use tenure_core::{replicas::Witness, topology::HostPort};
 
+pub(super) use self::view::Finding;
 use self::{driver::Driver, findings::Findings, questions::Asker, view::View};
-pub(super) use self::{questions::read_run_id, view::Finding};
 use super::context::NodeContext;
 use crate::{
     address::{Endpoint, ServerAddress, Topology},

@@ -200,9 +200,7 @@ async fn read_standing(plain: &mut PlainConnection) -> Result<Option<Standing>, 
 }
 
 /// Reads the server's `run_id` from `INFO`. Returns `None` if the server does not show it.
-pub(in crate::node::redis) async fn read_run_id(
-    plain: &mut PlainConnection,
-) -> Result<Option<String>, NodeError> {
+pub(super) async fn read_run_id(plain: &mut PlainConnection) -> Result<Option<String>, NodeError> {
     let info = read_optional_text(plain, &[b"INFO", b"server"]).await?;
     Ok(info.and_then(|info| info_field(&info, "run_id").map(str::to_owned)))
 }

@@ -12,13 +12,13 @@
 use std::{mem, rc::Rc, time::Duration};
 
 use tenure_core::Timestamp;
+use tenure_core::primary::ServerInfo;
 
 use crate::{
     error::{NodeError, NodeErrorKind},
     event,
     node::{
         ServerInstance,
-        instance::ServerInfo,
         redis::{handshake::Opening, socket::History},
     },
     report::Level,
@@ -310,9 +310,9 @@ impl ServerFacts {
     }
 
     /// Records that a server instance has accepted a connection.
-    pub(super) fn record_instance(&mut self, now: Timestamp, info: &ServerInfo) {
+    pub(super) fn record_instance(&mut self, info: &ServerInfo) {
         self.last_error = None;
-        self.instance = Some(ServerInstance::met(now, info, self.instance.as_ref()));
+        self.instance = Some(ServerInstance::met(info, self.instance.as_ref()));
     }
 
     pub(super) fn record_failure(&mut self, now: Timestamp, error: NodeError) {

@@ -15,12 +15,9 @@ use super::{
     channels::{self, PubSubChannel},
     tracking,
 };
-use crate::node::{
-    instance::ServerInfo,
-    redis::{
-        fault,
-        resp::{Decoder, Incoming},
-    },
+use crate::node::redis::{
+    fault,
+    resp::{Decoder, Incoming},
 };
 
 /// Decodes the bytes in pieces of this size. Also returns whether decoding failed.
@@ -132,8 +129,8 @@ fn fuzz_pushes() {
 fn fuzz_info() {
     fuzz(check!(), "info", |input| {
         let Ok(text) = std::str::from_utf8(input) else { return };
-        let info = ServerInfo::read(text);
-        assert!(info.id.as_ref().is_none_or(|id| !id.is_empty() && text.contains(&**id)));
+        let info = tenure_core::primary::ServerInfo::read(text);
+        assert!(info.id().is_none_or(|id| !id.is_empty() && text.contains(&**id)));
         black_box(fault::is_noscript(text));
     });
 }

@@ -4,17 +4,20 @@
 use std::{collections::VecDeque, mem, sync::Arc};
 
 use bytes::BytesMut;
-use tenure_core::{Timestamp, script::Answer};
+use tenure_core::{
+    Timestamp,
+    primary::{LookReply, Scope, ServerInfo},
+    script::Answer,
+};
 
 use crate::{
     error::NodeError,
     node::{
         LATEST_ARRIVAL,
-        instance::ServerInfo,
         redis::{
             fault,
             handshake::{Handshake, Hello, Mode, Opening},
-            look::{Look, Scope},
+            primary::look,
             resp::{self, Incoming},
             server::Server,
         },
@@ -33,7 +36,7 @@ pub(super) struct Accepted {
 
 /// The state of the first commands.
 ///
-/// `INFO server` names the server instance, and the first [`Look`] follows it. After a broken
+/// `INFO server` names the server instance, and the first look follows it. After a broken
 /// connection, `CLIENT KILL ID` ends the old one on the server, so none of its commands can run
 /// later.
 ///
@@ -54,7 +57,7 @@ pub(super) struct Greeting {
     wrong_kind: Option<NodeError>,
     peer: Option<Peer>,
     info: ServerInfo,
-    look: Look,
+    look: LookReply,
     /// Whether ops may be written before the replies arrive.
     is_eager: bool,
 }
@@ -93,7 +96,7 @@ impl Greeting {
             wrong_kind: None,
             peer: None,
             info: ServerInfo::default(),
-            look: Look::default(),
+            look: LookReply::default(),
             // Do not pipeline with TLS. Its handshake uses up much of a short time limit, and a
             // sent op that times out can end the connection, so such an op might never succeed.
             is_eager: opening == Opening::Eager
@@ -120,7 +123,7 @@ impl Greeting {
     fn ask_info(&mut self, out: &mut BytesMut) {
         self.is_info_due = false;
         self.send(Step::Info, &[b"INFO", b"server"], out);
-        Look::ask(Scope::All, out);
+        look::write(Scope::All, out);
         self.expected.push_back(Step::Look);
     }
 
@@ -181,8 +184,13 @@ impl Greeting {
         &self.info
     }
 
-    pub(super) fn take_look(&mut self) -> Look {
+    pub(super) fn take_look(&mut self) -> LookReply {
         mem::take(&mut self.look)
+    }
+
+    /// Rejects the server for what its look has shown.
+    pub(super) fn refuse(&mut self, error: NodeError) {
+        self.wrong_kind = Some(error);
     }
 
     /// Handles the reply to the next of the first commands.
@@ -209,7 +217,7 @@ impl Greeting {
         }
         match step {
             Step::Info => self.identify(&incoming, old, out),
-            Step::Look => self.look = Look::read(&incoming, &self.server),
+            Step::Look => self.look = look::read(&incoming, &self.server),
             Step::Kill(client) => {
                 // Whatever count `CLIENT KILL` returns, the old connection is gone now.
                 let is_dead = matches!(incoming, Incoming::Reply(Answer::Int(_)));
@@ -238,7 +246,7 @@ impl Greeting {
     /// may share its id.
     fn identify(&mut self, reply: &Incoming, old: &mut OldConnections, out: &mut BytesMut) {
         self.info = text(reply).map(ServerInfo::read).unwrap_or_default();
-        let Some(instance) = self.info.id.clone() else {
+        let Some(instance) = self.info.id().cloned() else {
             // The user may not call INFO, so no old connection can be killed.
             return;
         };

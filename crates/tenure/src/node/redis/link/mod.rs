@@ -41,7 +41,7 @@ use std::{
 use bytes::BytesMut;
 use tenure_core::{
     Channel, Entry, LockKey, Notification, Reply, Timestamp, Token,
-    eviction::Eviction,
+    primary::Scope,
     topology::{Redirection, Slot},
 };
 
@@ -53,6 +53,7 @@ use self::{
     greeting::{Accepted, Greeting, OldConnections},
     idleness::Idleness,
     in_flight::InFlight,
+    looks::Looks,
     notifications::Notifications,
     replication::Replication,
     requests::Scripts,
@@ -66,8 +67,7 @@ pub(super) use self::{
 };
 use super::{
     handshake::{Mode, Opening},
-    look::{Look, Scope},
-    replicas::ReplicaSet,
+    primary::{KnownPrimary, look},
     request::{LinkId, Request},
     resp::Incoming,
     server::Server,
@@ -127,11 +127,9 @@ pub(super) enum LinkEvent {
     Reconnected,
     /// A new connection has met the server instance with this id.
     InstanceMet(Arc<str>),
-    /// At a single address, a replica was given up at the server instance with this id, if that
-    /// shows one.
-    ReplicaGivenUp(Option<Arc<str>>),
-    /// The address may have moved to a replica that was given up.
-    AddressCheckDue,
+    /// The other connections may lead to a former primary. This link has followed the address to
+    /// the server instance with this id, if that shows one.
+    OthersMustLeave(Option<Arc<str>>),
     /// The server says that it is a node of a cluster.
     ClusterFound,
     /// The server refuses scripts with the keys of several locks.
@@ -185,15 +183,15 @@ impl Link {
         id: LinkId,
         server: Server,
         purpose: Purpose,
-        replicas: Rc<ReplicaSet>,
+        primary: Rc<KnownPrimary>,
     ) -> Self {
-        Self { state: LinkState::new(id, server, purpose, replicas), session: None }
+        Self { state: LinkState::new(id, server, purpose, primary), session: None }
     }
 
     /// Whether the connection is known to lead to the server instance with this id.
     pub(super) fn is_at(&self, instance: &Arc<str>) -> bool {
         let session = self.session.as_ref();
-        session.is_some_and(|it| it.greeting.server_info().id.as_ref() == Some(instance))
+        session.is_some_and(|it| it.greeting.server_info().id() == Some(instance))
     }
 
     pub(super) fn handle(&mut self, command: LinkCommand) {
@@ -250,7 +248,7 @@ impl Link {
             }
             LinkCommand::Follow(instance) => {
                 if let Some(session) = &mut self.session {
-                    let own = session.greeting.server_info().id.as_ref();
+                    let own = session.greeting.server_info().id();
                     session.is_outdated |= own.is_some_and(|own| *own != instance);
                     state.is_following |= session.is_outdated;
                 }
@@ -394,8 +392,7 @@ struct LinkState {
     accepts_replica: bool,
     old: OldConnections,
     facts: ServerFacts,
-    eviction: Eviction,
-    replicas: Rc<ReplicaSet>,
+    primary: Rc<KnownPrimary>,
     rtt: Rtt,
     /// When this process last resumed after being frozen or starved of CPU time.
     resumed: Timestamp,
@@ -410,7 +407,7 @@ struct LinkState {
 }
 
 impl LinkState {
-    fn new(id: LinkId, server: Server, purpose: Purpose, replicas: Rc<ReplicaSet>) -> Self {
+    fn new(id: LinkId, server: Server, purpose: Purpose, primary: Rc<KnownPrimary>) -> Self {
         Self {
             id,
             server,
@@ -422,8 +419,7 @@ impl LinkState {
             accepts_replica: false,
             old: OldConnections::default(),
             facts: ServerFacts::default(),
-            eviction: Eviction::default(),
-            replicas,
+            primary,
             rtt: Rtt::default(),
             resumed: Timestamp::default(),
             measurements: Measurements::default(),
@@ -462,8 +458,7 @@ struct Session {
     /// When the server accepted the connection.
     accepted: Option<Timestamp>,
     in_flight: InFlight,
-    /// Whether `in_flight` has a look that shows evictions.
-    is_looking: bool,
+    looks: Looks,
     last_answer: LastAnswer,
     idleness: Idleness,
     time_outs: TimeOuts,
@@ -487,7 +482,7 @@ impl Session {
             is_outdated: false,
             accepted: None,
             in_flight: InFlight::default(),
-            is_looking: false,
+            looks: Looks::default(),
             last_answer: LastAnswer::default(),
             idleness: Idleness::default(),
             time_outs: TimeOuts::default(),
@@ -521,7 +516,9 @@ enum Expected {
     Role,
     /// `EXISTS` for this lock's key, which also measures how long an answer takes.
     Measurement(LockKey),
-    /// `INFO`, for a look at the server.
+    /// `INFO commandstats`, which belongs to the look behind it.
+    Statistics,
+    /// A look at the server.
     Look { scope: Scope, sent: Timestamp },
     /// A login with new credentials.
     Login,
@@ -806,7 +803,7 @@ impl<'a> OpenLink<'a> {
         // Do not measure the answer to `WAIT` or to the look behind it, whose times depend on the
         // replicas.
         let next = self.session.in_flight.iter().next();
-        let is_look = matches!(next, Some(Expected::Look { .. }));
+        let is_look = matches!(next, Some(Expected::Statistics | Expected::Look { .. }));
         let is_measured = self.is_reply_due() && !matches!(next, Some(Expected::Confirmers));
         let measures_from = if is_measured { self.link.resumed } else { Timestamp::MAX };
         let result = self.dispatch_message(incoming);
@@ -826,10 +823,8 @@ impl<'a> OpenLink<'a> {
         if !greeting.is_over() {
             greeting.handle(self.now, incoming, &mut self.link.old, out);
             if greeting.is_over() && greeting.final_refusal().is_none() {
-                let is_accepted = greeting.refusal().is_none();
-                let look = greeting.take_look();
-                self.record_look(Scope::All, self.session.began, look);
-                if is_accepted {
+                self.handle_first_look();
+                if self.session.greeting.refusal().is_none() {
                     self.accept();
                 }
             }
@@ -864,16 +859,15 @@ impl<'a> OpenLink<'a> {
             }
             Expected::Acknowledgement => return self.handle_acknowledgement(&incoming),
             Expected::Confirmers => {
-                return self.end_batch(Some(Look::read(&incoming, &self.link.server)));
+                return self.end_batch(Some(look::read(&incoming, &self.link.server)));
             }
             Expected::Tracking(command) => return self.handle_tracking(command, incoming),
             Expected::Role => {
                 self.check_test_message();
                 self.handle_role(&incoming);
             }
-            Expected::Look { scope, sent } => {
-                self.record_look(scope, sent, Look::read(&incoming, &self.link.server));
-            }
+            Expected::Statistics => self.handle_statistics(&incoming),
+            Expected::Look { scope, sent } => self.handle_look(scope, sent, &incoming),
             Expected::Login => {
                 if let Incoming::Error(error_text) = incoming {
                     self.session.refused_login = Some(self.link.server.refusal(&error_text));
@@ -890,11 +884,11 @@ impl<'a> OpenLink<'a> {
 
     /// Records that the server has accepted the connection.
     fn accept(&mut self) {
-        self.link.facts.record_instance(self.now, self.session.greeting.server_info());
+        self.link.facts.record_instance(self.session.greeting.server_info());
         self.link.notify(Notice::StatusChanged);
         self.session.accepted = Some(self.now);
         if !mem::take(&mut self.link.is_following)
-            && let Some(instance) = self.session.greeting.server_info().id.clone()
+            && let Some(instance) = self.session.greeting.server_info().id().cloned()
         {
             self.link.emit(LinkEvent::InstanceMet(instance));
         }
@@ -910,6 +904,11 @@ impl<'a> OpenLink<'a> {
         if self.is_cluster() {
             self.link.emit(LinkEvent::ClusterFound);
             self.move_waiters_to_slots();
+        }
+        // The first request may have left with the greeting, and may be the last for hours. So ask
+        // now for what the greeting's look has made due.
+        if !self.link.purpose.is_acknowledged {
+            self.write_due_look(false);
         }
     }
 }

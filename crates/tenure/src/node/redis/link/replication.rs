@@ -9,7 +9,7 @@
 
 use std::{mem, time::Duration};
 
-use tenure_core::{LockKey, Op, Recorded, RenewalAnswer, Reply, wire};
+use tenure_core::{LockKey, Op, Recorded, RenewalAnswer, Reply, primary::LookReply, wire};
 
 use super::{Expected, LinkEvent, OpenLink};
 use crate::{
@@ -17,8 +17,7 @@ use crate::{
     node::redis::{
         fault,
         handshake::Hello,
-        look::Look,
-        replicas::{OpenWait, Unconfirmed},
+        primary::{Judgement, OpenWait},
         request::Request,
         resp::{self, Incoming},
     },
@@ -63,20 +62,21 @@ impl OpenLink<'_> {
         let mut batch = mem::take(&mut self.link.queue);
         batch.retain(|request| !request.is_pointless());
         let Some(deadline) = batch.iter().map(|request| request.deadline).min() else { return };
+        self.write_due_count();
         batch.into_iter().for_each(|request| self.send(request));
         // Use only half of the time left, since the server may overrun the timeout by 100 ms. The
         // caller then learns that replicas are missing, instead of just timing out.
         let timeout = (deadline.since(self.now) / 2).clamp(MIN_LIMIT, MAX_LIMIT);
         let round_trip = self.link.rtt.smoothed;
-        let connected =
-            self.is_at_single_address().then(|| self.session.accepted.unwrap_or_default());
+        let accepted = self.session.accepted.unwrap_or_default();
+        let connected = self.link.primary.is_at_single_address().then_some(accepted);
         let out = &mut self.session.out;
-        let wait = self.link.replicas.write_wait(self.now, connected, timeout, round_trip, out);
-        self.session.replication.unacknowledged.wait = Some(wait);
+        let wait = self.link.primary.write_wait(self.now, connected, timeout, round_trip, out);
         self.session.in_flight.push(Expected::Acknowledgement);
-        if self.link.replicas.is_counted() {
+        if wait.has_look() {
             self.session.in_flight.push(Expected::Confirmers);
         }
+        self.session.replication.unacknowledged.wait = Some(wait);
     }
 
     /// Asks whether the server is still a primary. A demoted one keeps its connections, and with
@@ -120,15 +120,16 @@ impl OpenLink<'_> {
     /// Handles the answer to the `WAIT` that follows a batch.
     pub(super) fn handle_acknowledgement(&mut self, answer: &Incoming) -> Result<(), NodeError> {
         let wait = self.session.replication.unacknowledged.wait.as_mut();
-        if !wait.is_some_and(|wait| self.link.replicas.record_answer(wait, answer)) {
+        if !wait.is_some_and(|wait| self.link.primary.record_answer(wait, answer)) {
             return Err(self.protocol_error("a reply of another kind than that to WAIT"));
         }
-        if self.link.replicas.is_counted() { Ok(()) } else { self.end_batch(None) }
+        let wait = self.session.replication.unacknowledged.wait.as_ref();
+        if wait.is_some_and(OpenWait::has_look) { Ok(()) } else { self.end_batch(None) }
     }
 
     /// Delivers or fails the replies of a batch, once its `WAIT` and any look behind that are
     /// answered.
-    pub(super) fn end_batch(&mut self, look: Option<Look>) -> Result<(), NodeError> {
+    pub(super) fn end_batch(&mut self, look: Option<LookReply>) -> Result<(), NodeError> {
         let Unacknowledged { replies, wait } =
             mem::take(&mut self.session.replication.unacknowledged);
         // A `WAIT` behind no write succeeds without any replica, and says nothing about them.
@@ -136,13 +137,13 @@ impl OpenLink<'_> {
             return Ok(());
         }
         let Some(wait) = wait else { return Ok(()) };
-        let times_given_up = self.link.replicas.times_given_up();
-        let judged = self.link.replicas.judge(self.now, wait, look);
-        if self.link.replicas.times_given_up() > times_given_up && self.is_at_single_address() {
-            let instance = self.session.greeting.server_info().id.clone();
-            self.link.emit(LinkEvent::ReplicaGivenUp(instance));
+        let Judgement { error, is_in_doubt, must_others_leave } =
+            self.link.primary.judge(self.now, wait, look);
+        if must_others_leave {
+            let instance = self.session.greeting.server_info().id().cloned();
+            self.link.emit(LinkEvent::OthersMustLeave(instance));
         }
-        let Err(Unconfirmed { error, is_in_doubt }) = judged else {
+        let Some(error) = error else {
             replies.into_iter().for_each(|(request, reply)| self.deliver(request, reply));
             return Ok(());
         };
@@ -155,16 +156,11 @@ impl OpenLink<'_> {
         });
         self.fail_all(requests, error)?;
         // Open connections stay with a former primary, while its address may lead to the new one.
-        if is_in_doubt && self.is_at_single_address() {
+        if is_in_doubt && self.link.primary.is_at_single_address() {
             self.session.replication.is_reopening = true;
             return Err(self.link.server.error(NodeErrorKind::Disconnected));
         }
         Ok(())
-    }
-
-    /// Whether only a new connection shows a failover. Sentinels and clusters announce theirs.
-    pub(super) fn is_at_single_address(&self) -> bool {
-        self.link.server.address.origin.is_none() && !self.is_cluster()
     }
 
     /// Handles the answer to a role check. Delivers the held-back replies to renewals, unless the

@@ -13,7 +13,7 @@ use crate::{
     address::{self, Address, ServerSettings},
     error::{NodeError, NodeErrorKind},
     node::redis::{
-        replicas::{ReplicaSet, Surroundings},
+        primary::{KnownPrimary, Surroundings},
         request::{LinkId, Receipt, Request},
         resp::{Decoder, Incoming},
         server::Server,
@@ -42,6 +42,8 @@ impl Surroundings for Alone {
     }
 
     fn report_replica(&self) {}
+
+    fn check_address(&self) {}
 }
 
 impl Wire {
@@ -49,8 +51,8 @@ impl Wire {
         let addresses = address::list(url, &ServerSettings::default()).unwrap();
         let [Address::Server(address)] = addresses.as_slice() else { panic!("{addresses:?}") };
         let server = Server::at(address.clone());
-        let replicas = ReplicaSet::new(server.clone(), None, Alone);
-        let mut link = Link::new(LinkId(0), server.clone(), Purpose::default(), replicas);
+        let primary = KnownPrimary::new(server.clone(), None, Alone);
+        let mut link = Link::new(LinkId(0), server.clone(), Purpose::default(), primary);
         let now = Timestamp::default() + Duration::from_secs(1);
         link.begin_connection(now, false);
         Self { link, server, now, receipts: Vec::new() }

@@ -2,10 +2,14 @@
 
 use std::{rc::Rc, sync::Arc};
 
+use tenure_core::primary::{Look, Scope, ServerInfo};
+
 use super::RedisNode;
-use crate::node::redis::{
-    directory::read_run_id, handle::LinkHandle, link::LinkCommand,
-    plain_connection::PlainConnection,
+use crate::{
+    clock,
+    node::redis::{
+        handle::LinkHandle, link::LinkCommand, plain_connection::PlainConnection, primary::look,
+    },
 };
 
 impl RedisNode {
@@ -17,9 +21,35 @@ impl RedisNode {
         if plain.is_replica() {
             return;
         }
-        let Ok(Some(run_id)) = read_run_id(&mut plain).await else { return };
-        for link in self.links.beside(link.id).into_iter().chain([link]) {
-            link.command(LinkCommand::Follow(run_id.as_str().into()));
+        let sent = clock::now();
+        let Ok(answer) = plain.ask(&[b"INFO"]).await else { return };
+        let reply = look::read_answer(&answer);
+        let server = ServerInfo::read(reply.text());
+        let look = Look { scope: Scope::All, sent, reply, statistics: None };
+        if link.primary.record_greeting(clock::now(), &server, &look).is_ok()
+            && let Some(run_id) = server.id()
+        {
+            link.command(LinkCommand::Follow(Arc::clone(run_id)));
+            self.follow(&link, Arc::clone(run_id));
+        }
+    }
+
+    /// Takes the other link of a primary to the server instance that this one has met.
+    pub(super) fn follow(&self, link: &LinkHandle, instance: Arc<str>) {
+        if let Some(other) = self.links.beside(link.id) {
+            other.command(LinkCommand::Follow(instance));
+        }
+    }
+
+    /// Replaces the connections that may lead to a former primary. `instance` is the server that
+    /// this link has just reached by following the address, if that shows its id.
+    pub(super) fn leave(&self, link: &LinkHandle, instance: Option<&Arc<str>>) {
+        let Some(other) = self.links.beside(link.id) else { return };
+        // Connections for data do not know their server.
+        other.data.replace_connections();
+        if !instance.is_some_and(|instance| other.read(|other| other.is_at(instance))) {
+            other.data.abort();
+            other.command(LinkCommand::Leave);
         }
     }
 }

@@ -14,7 +14,7 @@ use crate::{
     error::{NodeError, NodeErrorKind, Remedy},
     node::redis::{
         handle::LinkHandle,
-        link::{Link, LinkCommand, LinkEvent, needs_acknowledgement},
+        link::{Link, LinkEvent, needs_acknowledgement},
         request::{LinkId, Request},
     },
     runtime::task,
@@ -58,23 +58,8 @@ impl RedisNode {
                     self.report_reconnection(link.id);
                 }
             }
-            LinkEvent::InstanceMet(instance) => {
-                if let Some(other) = self.links.beside(link.id) {
-                    other.command(LinkCommand::Follow(instance));
-                }
-            }
-            // That replica may be the new primary, and no `WAIT` would reveal the former one now.
-            LinkEvent::ReplicaGivenUp(instance) => {
-                if let Some(other) = self.links.beside(link.id)
-                    && !instance.is_some_and(|it| other.read(|other| other.is_at(&it)))
-                {
-                    other.data.abort();
-                    other.command(LinkCommand::Leave);
-                }
-            }
-            LinkEvent::AddressCheckDue => {
-                task::spawn(Rc::clone(self).check_address(Rc::clone(link)));
-            }
+            LinkEvent::InstanceMet(instance) => self.follow(link, instance),
+            LinkEvent::OthersMustLeave(instance) => self.leave(link, instance.as_ref()),
             LinkEvent::ClusterFound => {
                 self.context.learn_cluster();
                 // Read the slot map now, so that the other nodes are known if this one fails.
@@ -97,7 +82,7 @@ impl RedisNode {
     /// Whether this link's server is still responsible for the request's lock, as far as the node
     /// knows.
     fn is_owner(&self, link: &LinkHandle, request: &Request) -> bool {
-        let is_at_server = |owner: Rc<LinkHandle>| Rc::ptr_eq(&owner.replicas, &link.replicas);
+        let is_at_server = |owner: Rc<LinkHandle>| Rc::ptr_eq(&owner.primary, &link.primary);
         request.route.table_version == self.table.version()
             || self.link_for(request.op.first_key()).is_some_and(is_at_server)
     }
@@ -157,7 +142,7 @@ impl RedisNode {
 /// Whether replicas must confirm a request that this link has sent without a `WAIT`.
 fn lacks_wait(link: &LinkHandle, request: &Request) -> bool {
     needs_acknowledgement(&request.op)
-        && link.replicas.must_confirm()
+        && link.primary.must_confirm()
         && !link.read(Link::is_acknowledged)
 }
 

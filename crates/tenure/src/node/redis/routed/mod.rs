@@ -56,7 +56,7 @@ use super::{
     directory::Directory,
     handle::LinkHandle,
     link::{self, LinkCommand, needs_acknowledgement},
-    replicas::ReplicaSet,
+    primary::KnownPrimary,
     request::{LinkId, Receipt, Request},
     server::Server,
 };
@@ -199,12 +199,12 @@ impl RedisNode {
                 LinkTarget::Address => Arc::clone(&self.address),
                 LinkTarget::Announced(at) => Arc::new(self.address.at(at, self.table.source())),
             });
-            let replicas = surroundings::replicas_of(&server, &self.context, &self.directory);
-            self.open_link(id, server, replicas, false)
+            let primary = self.new_primary(id, &server);
+            self.open_link(id, server, primary, false)
         });
-        match second_target.filter(|_| first.replicas.must_confirm()) {
+        match second_target.filter(|_| first.primary.must_confirm()) {
             Some(link_target) => self.links.get_or_open(link_target, true, |id, _| {
-                self.open_link(id, first.server.clone(), Rc::clone(&first.replicas), true)
+                self.open_link(id, first.server.clone(), Rc::clone(&first.primary), true)
             }),
             None => first,
         }
@@ -214,11 +214,11 @@ impl RedisNode {
         &self,
         id: LinkId,
         server: Server,
-        replicas: Rc<ReplicaSet>,
+        primary: Rc<KnownPrimary>,
         is_acknowledged: bool,
     ) -> Rc<LinkHandle> {
         let link =
-            LinkHandle::new(id, server, &self.context, &self.directory, replicas, is_acknowledged);
+            LinkHandle::new(id, server, &self.context, &self.directory, primary, is_acknowledged);
         if let Some(node) = self.me.upgrade() {
             task::spawn(node.run_link(Rc::clone(&link)));
         }
@@ -379,9 +379,11 @@ impl Node for RedisNode {
 
     fn owner_of(&self, key: &LockKey) -> Option<Owner> {
         let link = self.link_for(Some(key))?;
-        let has_replicas = link.replicas.may_have_to_confirm();
-        let has_lost_replica = link.replicas.has_lost_replica();
-        Some(Owner { name: Arc::clone(&link.server.name), has_replicas, has_lost_replica })
+        Some(Owner {
+            name: Arc::clone(&link.server.name),
+            has_replicas: link.primary.may_have_to_confirm(),
+            may_have_former_primary: link.primary.standing().may_have_former_primary,
+        })
     }
 
     fn sharding(&self) -> Option<&Sharding> {

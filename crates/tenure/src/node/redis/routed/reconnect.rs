@@ -82,7 +82,9 @@ impl RedisNode {
     async fn until_needed_again(&self, link: &LinkHandle) {
         let needs_operator = link.read(|link| {
             let error = link.facts().last_error(clock::now());
-            error.is_some_and(|error| !matches!(error.remedy(), Remedy::Wait | Remedy::Reconnect))
+            let passes =
+                |it| matches!(it, Remedy::Wait | Remedy::Reconnect | Remedy::AwaitReplicas);
+            error.is_some_and(|error| !passes(error.remedy()))
         });
         if needs_operator {
             // The error needs an operator, so wait for a caller or for `LIFETIME` before

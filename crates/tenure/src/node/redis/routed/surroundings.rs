@@ -1,35 +1,44 @@
-//! What the rule about a primary's replicas needs from the rest of the node.
+//! What the knowledge about a primary needs from the rest of the node.
 
-use std::rc::Rc;
+use std::rc::{Rc, Weak};
 
 use tenure_core::replicas::Witness;
 
-use crate::node::redis::{
-    context::NodeContext,
-    directory::Directory,
-    replicas::{ReplicaSet, Surroundings},
-    server::Server,
+use super::RedisNode;
+use crate::{
+    node::redis::{
+        context::NodeContext,
+        directory::Directory,
+        primary::{KnownPrimary, Surroundings},
+        request::LinkId,
+        server::Server,
+    },
+    runtime::task,
 };
 
 struct NodeSurroundings {
     server: Server,
     context: Rc<NodeContext>,
     directory: Rc<Directory>,
+    node: Weak<RedisNode>,
+    /// The link that takes locks at this primary.
+    link: LinkId,
 }
 
-/// Creates the state for the replicas of a primary. The members of a quorum wait for none.
-pub(super) fn replicas_of(
-    server: &Server,
-    context: &Rc<NodeContext>,
-    directory: &Rc<Directory>,
-) -> Rc<ReplicaSet> {
-    let fixed = if context.is_vote { Some(0) } else { server.address.replicas };
-    let surroundings = NodeSurroundings {
-        server: server.clone(),
-        context: Rc::clone(context),
-        directory: Rc::clone(directory),
-    };
-    ReplicaSet::new(server.clone(), fixed, surroundings)
+impl RedisNode {
+    /// Creates the knowledge about the primary of a new link. The members of a quorum wait for no
+    /// replica.
+    pub(super) fn new_primary(&self, link: LinkId, server: &Server) -> Rc<KnownPrimary> {
+        let fixed = if self.context.is_vote { Some(0) } else { server.address.replicas };
+        let surroundings = NodeSurroundings {
+            server: server.clone(),
+            context: Rc::clone(&self.context),
+            directory: Rc::clone(&self.directory),
+            node: Weak::clone(&self.me),
+            link,
+        };
+        KnownPrimary::new(server.clone(), fixed, surroundings)
+    }
 }
 
 impl Surroundings for NodeSurroundings {
@@ -44,6 +53,14 @@ impl Surroundings for NodeSurroundings {
     fn report_replica(&self) {
         if let Some(on_replica) = self.context.on_replica.take() {
             on_replica();
+        }
+    }
+
+    fn check_address(&self) {
+        if let Some(node) = self.node.upgrade()
+            && let Some(link) = node.links.by_id(self.link)
+        {
+            task::spawn(node.check_address(link));
         }
     }
 }

@@ -148,8 +148,15 @@ impl<'a> Election<'a> {
         Some(*self.votes.iter().find(is_up_for_majority).unwrap_or(newest))
     }
 
-    /// When these sentinels have last heard from a primary.
-    pub(super) fn witness_of(&self, now: Timestamp, primary: &HostPort) -> Witness {
+    /// When these sentinels have last heard from a primary. `is_replaced` says that the client has
+    /// adopted another one, and `is_any_awaited` that a further sentinel may be about to answer.
+    pub(super) fn witness_of(
+        &self,
+        now: Timestamp,
+        primary: &HostPort,
+        is_replaced: bool,
+        is_any_awaited: bool,
+    ) -> Witness {
         let naming = self.votes.iter().filter(|vote| vote.report.opinion.primary == *primary);
         let hearings = naming.clone().filter_map(|vote| vote.report.hearing);
         // If the sentinels do not report when they last heard the primary, ignore them. A dead
@@ -166,7 +173,9 @@ impl<'a> Election<'a> {
         Witness::Sentinels {
             since_heard: hearings.clone().map(|it| it.age(now)).filter(has_half).min(),
             longest_silence: hearings.clone().map(|it| it.silence).max().unwrap_or_default(),
-            is_failing_over: hearings.clone().any(|it| it.is_failing_over),
+            is_failing_over: is_replaced || hearings.clone().any(|it| it.is_failing_over),
+            known_replicas: hearings.clone().map(|it| it.replicas).max().unwrap_or(0),
+            is_any_awaited,
         }
     }
 

@@ -21,6 +21,7 @@ use tenure_core::{
 use self::election::{Election, Vote};
 use super::{
     known_ids::KnownIds,
+    limits::ROUND_TIMEOUT,
     messages::{Finding, Peers, PrimaryReport, Proof, Question, Reply, Source},
     rules::{Reason, Rules, Verdict, most_telling, wait_for_others},
     sources::Sources,
@@ -429,7 +430,13 @@ impl Rules for SentinelRules {
     }
 
     fn witness_of(&self, now: Timestamp, primary: &HostPort, sources: &Sources) -> Witness {
-        Election::new(&self.votes(true, sources), sources).witness_of(now, primary)
+        let is_replaced = self.adopted.as_ref().is_some_and(|it| it.opinion.primary != *primary);
+        let has_report = |source| self.members.get(source).is_some_and(|it| it.report.is_some());
+        let is_any_awaited = sources.awaited().any(|source| {
+            sources.was_asked_within(now, source, ROUND_TIMEOUT) && !has_report(source)
+        });
+        let votes = self.votes(true, sources);
+        Election::new(&votes, sources).witness_of(now, primary, is_replaced, is_any_awaited)
     }
 
     /// Requires the server to show the primary's run id, but only while a majority of the sentinels

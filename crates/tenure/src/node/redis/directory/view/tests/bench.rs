@@ -223,11 +223,21 @@ fn words_of(witness: Witness) -> Vec<String> {
     match witness {
         Witness::Nobody => Vec::new(),
         Witness::ReplicasFailed => vec!["replicas-failed".to_owned()],
-        Witness::Sentinels { since_heard, longest_silence, is_failing_over } => {
+        Witness::Sentinels {
+            since_heard,
+            longest_silence,
+            is_failing_over,
+            known_replicas,
+            is_any_awaited,
+        } => {
             let heard_ms = since_heard.map(|it| it.as_millis().to_string());
             let heard = heard_ms.as_deref().unwrap_or("never");
             let mut words = vec![format!("heard={heard} silence={}", longest_silence.as_millis())];
             words.extend(is_failing_over.then(|| "failing-over".to_owned()));
+            if known_replicas > 0 {
+                words.push(format!("replicas={known_replicas}"));
+                words.extend(is_any_awaited.then(|| "awaited".to_owned()));
+            }
             words
         }
     }

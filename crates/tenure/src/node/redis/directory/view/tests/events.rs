@@ -74,6 +74,7 @@ fn report(now: Timestamp, primary: &str, options: &[&str]) -> PrimaryReport {
         reported: now,
         silence: Duration::from_millis(ms.parse().unwrap()),
         is_failing_over: options.contains(&"failing-over"),
+        replicas: option(options, "replicas=").map_or(0, |count| count.parse().unwrap()),
     });
     PrimaryReport { opinion, health, run_id: Some(primary.to_owned()), hearing }
 }
