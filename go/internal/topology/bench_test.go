@@ -219,6 +219,8 @@ func (b *bench) sentinelReply(host string, question Question, primary string, op
 			reply.Hearing.Silence = time.Duration(b.number(value)) * time.Millisecond
 		case option == "failing-over":
 			reply.Hearing.IsFailingOver = true
+		case name == "replicas":
+			reply.Hearing.Replicas = b.number(value)
 		case option == "peers=hidden":
 			peers.AreHidden = true
 			names = nil
@@ -297,6 +299,12 @@ func wordsOf(witness replicas.Witness) []string {
 	}
 	if witness.IsFailingOver {
 		words = append(words, "failing-over")
+	}
+	if witness.KnownReplicas > 0 {
+		words = append(words, fmt.Sprint("replicas=", witness.KnownReplicas))
+	}
+	if witness.KnownReplicas > 0 && witness.IsAnyAwaited {
+		words = append(words, "awaited")
 	}
 	return words
 }

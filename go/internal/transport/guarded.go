@@ -67,7 +67,7 @@ func (t *Transport) ConfirmerOf(receipt wire.TouchReceipt) Confirmer {
 // OverUsersClient adapts the Confirmer to a connection of the user's own client. That may still lead to a former primary
 // after its replica was given up, and only the receipt shows this.
 func (c Confirmer) OverUsersClient() Confirmer {
-	c.hadReplicas = c.hadReplicas || c.primary != nil && c.primary.hasLeftPrimary()
+	c.hadReplicas = c.hadReplicas || c.primary != nil && c.primary.standing().MayHaveFormerPrimary
 	return c
 }
 
