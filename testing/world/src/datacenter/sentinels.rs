@@ -38,6 +38,7 @@ impl Datacenter {
             peers.push(OtherSentinel { id: *other, address, is_in_contact: is_up });
         }
         let is_leading = group.promotion.is_some_and(|(leader, _)| leader == id);
+        let replicas = group.servers.len() - 1;
         let mut primary = node.opinion.primary;
         if is_in_contact
             && is_behind
@@ -56,6 +57,7 @@ impl Datacenter {
             node.missed_since = sees_down.then(|| node.missed_since.unwrap_or(now));
             node.is_leading = is_leading;
             node.peers = peers;
+            node.replicas = replicas;
         }
     }
 

@@ -101,6 +101,7 @@ impl SentinelGroup {
                 is_leading: false,
                 primary_run_id: String::new(),
                 peers: Vec::new(),
+                replicas: 0,
             });
         });
         sentinel

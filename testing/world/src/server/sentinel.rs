@@ -34,6 +34,8 @@ pub(crate) struct SentinelNode {
     /// The run id that its primary had at their last contact.
     pub(crate) primary_run_id: String,
     pub(crate) peers: Vec<OtherSentinel>,
+    /// How many replicas it knows, including dead ones.
+    pub(crate) replicas: usize,
 }
 
 /// What a sentinel knows of another one.
@@ -81,6 +83,7 @@ impl Redis {
                     fields.push(("last-ok-ping-reply", Value::bulk(silence_ms.to_string())));
                 }
                 fields.push(("config-epoch", Value::bulk(epoch.to_string())));
+                fields.push(("num-slaves", Value::bulk(node.replicas.to_string())));
                 fields.push(("num-other-sentinels", Value::bulk(node.peers.len().to_string())));
                 Ok(Value::Map(fields))
             }

@@ -4,10 +4,12 @@ mod calls;
 mod cluster;
 mod cost;
 mod hand_overs;
+mod maintenance;
 mod one_address;
 mod refusals;
 mod restarts;
 mod sentinels;
+mod without_info;
 
 use std::time::Duration;
 
@@ -28,7 +30,7 @@ const PATIENCE: Duration = secs(3);
 /// The longest stall by a dead replica: [`PATIENCE`], and the `WAIT` that is under way then.
 const STALL: Duration = ms(4_100);
 
-/// The messages of the three warnings.
+/// The messages of three warnings.
 const GAVE_UP: &str = "writes go on without a replica";
 const NO_WAIT: &str = "the client cannot wait for the server's replicas";
 const SLOW: &str = "each write waits for slow replicas";

@@ -119,7 +119,7 @@ fn replicas_count_again_once_wait_is_permitted() {
 }
 
 #[test]
-fn a_user_who_loses_info_goes_on_with_a_warning() {
+fn a_user_who_loses_info_goes_on_waiting_for_the_replica() {
     let world = World::new();
     let pair = Pair::at_one_address(&world);
     let alice = counting(&world, "alice", &pair.url);
@@ -127,7 +127,25 @@ fn a_user_who_loses_info_goes_on_with_a_warning() {
 
     let (guard, took) = timed(&world, alice.lock("k").try_acquire());
 
-    assert!(guard.unwrap().is_some());
     assert!(took < MOMENT, "{took:?}");
-    assert_eq!(warnings(&world, NO_WAIT).len(), 1);
+    pair.replica.set_lag(ms(50));
+    append(&world, &guard.unwrap().unwrap(), "a").unwrap();
+    assert_eq!(pair.replica.get(LOG).unwrap(), "a");
+}
+
+/// As when a proxy's primary dies, and its replica takes over without the write.
+#[test]
+fn one_wait_that_fails_confirms_nothing() {
+    let world = World::new();
+    let pair = Pair::at_one_address(&world);
+    let alice = counting(&world, "alice", &pair.url);
+    let guard = hold(&world, &alice.lock("k"));
+    let mut failure = Some(Instead::Reply(Value::Error("ERR connection closed".to_owned())));
+    pair.primary.intercept(move |it| failure.take_if(|_| it.command == "wait"));
+    pair.replica.set_lag(ms(50));
+
+    append(&world, &guard, "a").unwrap();
+
+    assert_eq!(pair.replica.get(LOG).unwrap(), "a");
+    assert_eq!(warnings(&world, NO_WAIT), [""; 0]);
 }

@@ -143,7 +143,7 @@ fn a_replica_that_was_dead_counts_again_once_it_is_back() {
 }
 
 #[test]
-fn a_frozen_replica_beside_a_healthy_one_is_left_out_for_a_minute() {
+fn a_frozen_replica_beside_a_healthy_one_counts_again_once_it_is_heard() {
     let world = World::new();
     let Pair { url, primary, replica } = Pair::at_one_address(&world);
     let frozen = primary.add_replica();
@@ -160,10 +160,8 @@ fn a_frozen_replica_beside_a_healthy_one_is_left_out_for_a_minute() {
     assert_eq!(replica.get(LOG).unwrap(), "ab");
 
     frozen.set_lag(ms(90));
-    world.advance(secs(61));
     append(&world, &guard, "c").unwrap();
-    append(&world, &guard, "d").unwrap();
-    assert_eq!(frozen.get(LOG).unwrap(), "abcd");
+    assert_eq!(frozen.get(LOG).unwrap(), "abc");
 }
 
 #[test]
