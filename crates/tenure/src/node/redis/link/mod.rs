@@ -7,12 +7,13 @@
 //! The ops of each lock are written in the order in which the link got them. Ops that are queued
 //! together leave in one write.
 //!
-//! This file dispatches commands and replies. Each other file has one subject, with its private
+//! This file has the state, and dispatches commands. Each other file has one subject, with its private
 //! state and the methods of [`OpenLink`] that use that state.
 
 mod backlog;
 mod batches;
 mod channels;
+mod ending;
 mod facts;
 #[cfg(test)]
 mod fuzz;
@@ -21,8 +22,10 @@ mod idleness;
 mod in_flight;
 mod listener;
 mod looks;
+mod messages;
 mod notifications;
 mod replication;
+mod replies;
 mod requests;
 mod rtt;
 #[cfg(test)]
@@ -30,20 +33,10 @@ mod tests;
 mod time_outs;
 mod tracking;
 
-use std::{
-    collections::{BTreeSet, VecDeque},
-    mem,
-    rc::Rc,
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::VecDeque, mem, rc::Rc, sync::Arc, time::Duration};
 
 use bytes::BytesMut;
-use tenure_core::{
-    Channel, Entry, LockKey, Notification, Reply, Timestamp, Token,
-    primary::Scope,
-    topology::{Redirection, Slot},
-};
+use tenure_core::{Channel, LockKey, Timestamp, primary::Scope, topology::Slot};
 
 use self::{
     backlog::{LastAnswer, Measurements},
@@ -62,114 +55,18 @@ use self::{
     tracking::{Tracking, TrackingCommand},
 };
 pub(super) use self::{
+    ending::ConnectionEnd,
     facts::{Form, LIFETIME, RETRY_PAUSE},
+    messages::{LinkCommand, LinkEvent, Notice},
     replication::needs_acknowledgement,
 };
 use super::{
-    handshake::{Mode, Opening},
-    primary::{KnownPrimary, look},
+    handshake::Mode,
+    primary::KnownPrimary,
     request::{LinkId, Request},
-    resp::Incoming,
     server::Server,
 };
 use crate::error::{NodeError, NodeErrorKind, Remedy};
-
-/// What a node asks of a link.
-#[derive(Debug)]
-pub(super) enum LinkCommand {
-    /// Send this request after the earlier ones.
-    Send(Request),
-    /// A request that was sent has exceeded this time limit, which may end the connection.
-    TimeOut(Duration),
-    /// Record whether the server's host accepts a second connection, while this one is silent.
-    HostAccepts(bool),
-    /// Measure how long an answer takes, by sending `EXISTS` for this lock.
-    MeasureBacklog(LockKey),
-    /// Read this key, and have the server report its next change.
-    Track(LockKey),
-    /// Test whether the server really reports changes, with a temporary key derived from this
-    /// lock's.
-    TestTracking(LockKey),
-    /// Subscribe to the releases of a lock, also on all later connections.
-    Subscribe(Channel),
-    Unsubscribe(Channel),
-    /// Unsubscribe from all channels of cluster slots except these.
-    KeepChannels(BTreeSet<Channel>),
-    /// Try the features that were not used yet, with a key that the user may access.
-    Probe(Option<LockKey>),
-    /// Avoid `EVALSHA` for a while: the server has refused it on a connection for guarded calls, at
-    /// this time and with this error text.
-    AvoidSha1(Timestamp, String),
-    /// Fail the unsent requests, except those that the next connection can still serve.
-    FailUnsent(NodeError),
-    /// Another connection to this address has met the server instance with this id. Replace a
-    /// connection that leads to another one.
-    Follow(Arc<str>),
-    /// Replace the connection, since it may lead to a former primary.
-    Leave,
-    /// The server has no locks any longer, so open no further connection.
-    Retire,
-    /// End the connection, whatever is still unanswered.
-    HangUp,
-}
-
-/// What a link tells its node. Every request given to the link is returned in one of these events,
-/// unless its caller has gone or the node has taken it back.
-#[derive(Debug)]
-pub(super) enum LinkEvent {
-    Answered(Request, Reply),
-    Failed(Request, NodeError),
-    /// A cluster node has refused the request with this error, and named another node.
-    Redirected(Request, Redirection, NodeError),
-    /// The server has failed, or has lost a slot, so another one may have its locks.
-    TopologyInDoubt,
-    /// The server has accepted a connection, after an earlier one had ended or failed.
-    Reconnected,
-    /// A new connection has met the server instance with this id.
-    InstanceMet(Arc<str>),
-    /// The other connections may lead to a former primary. This link has followed the address to
-    /// the server instance with this id, if that shows one.
-    OthersMustLeave(Option<Arc<str>>),
-    /// The server says that it is a node of a cluster.
-    ClusterFound,
-    /// The server refuses scripts with the keys of several locks.
-    ShardsFound,
-    Notice(Notice),
-}
-
-/// An event for the waiters and key watches that depend on a link.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) enum Notice {
-    /// A request has gone out with this queue entry, for the waiter with this lock token.
-    Placed(Token, Entry),
-    /// The server has sent a message to a waiter.
-    Notified(Notification),
-    /// The waiter with this lock token must ask the server again, since a notification may not
-    /// reach it.
-    WakeWaiter(Box<str>),
-    /// Messages on this channel will not arrive.
-    ChannelLost(Channel),
-    /// Any message may have been lost.
-    MessagesLost,
-    /// The lock with this channel was released.
-    Released(Box<[u8]>),
-    /// The number of connections that listen for releases on this channel, including this one.
-    Listeners(Channel, u64),
-    /// It is time to drop unused channels: the link asks for [`LinkCommand::KeepChannels`].
-    SweepDue,
-    /// The beginning of a tracked key's value; `None` if the key does not exist.
-    KeyRead(LockKey, Option<Vec<u8>>),
-    /// A key has changed, and is not tracked any longer.
-    KeyChanged(Box<[u8]>),
-    /// A tracked key is on its way to another server.
-    KeyMoving(LockKey),
-    /// No key is tracked any longer: the connection is new, or the database was flushed.
-    TrackingReset,
-    /// The server does not report changed keys.
-    TrackingRefused,
-    /// The link's last error, its feature level or its backlog has changed.
-    StatusChanged,
-}
 
 pub(super) struct Link {
     state: LinkState,
@@ -543,18 +440,6 @@ pub(super) struct OpenLink<'a> {
     session: &'a mut Session,
 }
 
-/// How a connection ended.
-#[derive(Debug)]
-pub(super) enum ConnectionEnd {
-    /// The next connection starts at once. Either the server refused the first commands, and it
-    /// starts in another way, or it checks whether the address still leads to this server.
-    Reopen,
-    /// The server could not be reached, or has refused the connection.
-    NotAccepted(NodeError),
-    /// The connection broke, `lasted` after the server had accepted it.
-    Broken { error: NodeError, lasted: Duration },
-}
-
 impl<'a> OpenLink<'a> {
     fn new(now: Timestamp, link: &'a mut LinkState, session: &'a mut Session) -> Self {
         Self { now, link, session }
@@ -570,44 +455,6 @@ impl<'a> OpenLink<'a> {
             self.session.idleness.record_write(self.now);
         }
         self.session.is_flushed = send(&mut self.session.out)?;
-        Ok(())
-    }
-
-    /// Fails if the connection must end: the node has asked for that, too many requests have timed
-    /// out, or it is time to try RESP3 again.
-    pub(super) fn check_not_given_up(&self) -> Result<(), NodeError> {
-        if self.has_timed_out() || self.link.must_hang_up {
-            return Err(self.link.server.error(NodeErrorKind::TimedOut));
-        }
-        if self.session.is_outdated {
-            let error = self.link.server.error(NodeErrorKind::Disconnected);
-            return Err(error.described_as("leads to another server now, as after a failover"));
-        }
-        if !self.session.greeting.has_resp3()
-            && self.session.in_flight.is_empty()
-            && let Some(accepted) = self.session.accepted
-            && self.link.facts.should_retry_resp3(self.now.since(accepted))
-        {
-            let error = self.link.server.error(NodeErrorKind::Disconnected);
-            return Err(error.described_as("has refused RESP3, so a new connection tries it again"));
-        }
-        Ok(())
-    }
-
-    /// Fails if the server has refused the connection, or has been demoted to a replica. After a
-    /// demotion, or a refusal of `HELLO` alone, it fails only once the requests in flight are
-    /// answered.
-    pub(super) fn check_not_refused(&self) -> Result<(), NodeError> {
-        let Session { greeting, in_flight, .. } = &*self.session;
-        if let Some(demotion) = self.session.replication.demotion()
-            && in_flight.is_empty()
-        {
-            return Err(demotion.clone());
-        }
-        let Some(refusal) = greeting.refusal() else { return Ok(()) };
-        if greeting.is_over() && (in_flight.is_empty() || greeting.final_refusal().is_some()) {
-            return Err(refusal.clone());
-        }
         Ok(())
     }
 
@@ -706,40 +553,6 @@ impl<'a> OpenLink<'a> {
         if self.session.greeting.is_over() { error.remedied_by(Remedy::Reconnect) } else { error }
     }
 
-    /// Ends the connection, and decides how the next one starts.
-    fn end(mut self, error: NodeError) -> ConnectionEnd {
-        let handshake = self.session.greeting.handshake();
-        let other_way = handshake.other_way(&error);
-        let opening = match other_way {
-            Some(opening) => opening,
-            // After a demotion, send `HELLO` alone first. The address may still lead to the
-            // replica, where a pipelined request would have an unknown outcome.
-            None if self.session.replication.demotion().is_some() => Opening::Careful,
-            None if handshake.hello().is_some() => Opening::Eager,
-            None => Opening::Careful,
-        };
-        self.link.facts.set_opening(opening);
-        if !self.session.in_flight.is_empty() {
-            self.link.old.add(self.now, self.session.greeting.peer());
-        }
-        // Resend the requests if the connection seems to have died while it was idle. Repeated
-        // timeouts rule that out, since the server itself may then be hanging.
-        let is_dead = matches!(error.kind(), NodeErrorKind::Disconnected | NodeErrorKind::TimedOut)
-            && !self.session.time_outs.are_too_many();
-        if is_dead && self.is_accepted() && self.session.idleness.is_in_doubt() {
-            self.repeat_requests(&error);
-        } else {
-            self.give_up_requests(&error, other_way.is_some());
-        }
-        if other_way.is_some() || self.session.replication.is_reopening() {
-            return ConnectionEnd::Reopen;
-        }
-        match self.session.accepted {
-            Some(accepted) => ConnectionEnd::Broken { error, lasted: self.now.since(accepted) },
-            None => ConnectionEnd::NotAccepted(error),
-        }
-    }
-
     fn is_cluster(&self) -> bool {
         self.session.greeting.is_cluster()
     }
@@ -792,124 +605,6 @@ impl<'a> OpenLink<'a> {
     /// Records that this process was frozen, or starved of CPU time, until `end`.
     pub(super) const fn record_pause(&mut self, end: Timestamp) {
         self.link.resumed = end;
-    }
-
-    /// Handles one message from the server.
-    ///
-    /// # Errors
-    ///
-    /// Returns an error if the connection must end.
-    pub(super) fn handle_message(&mut self, incoming: Incoming) -> Result<(), NodeError> {
-        // Do not measure the answer to `WAIT` or to the look behind it, whose times depend on the
-        // replicas.
-        let next = self.session.in_flight.iter().next();
-        let is_look = matches!(next, Some(Expected::Statistics | Expected::Look { .. }));
-        let is_measured = self.is_reply_due() && !matches!(next, Some(Expected::Confirmers));
-        let measures_from = if is_measured { self.link.resumed } else { Timestamp::MAX };
-        let result = self.dispatch_message(incoming);
-        self.record_answer_time(measures_from, is_look);
-        result
-    }
-
-    fn dispatch_message(&mut self, incoming: Incoming) -> Result<(), NodeError> {
-        self.session.idleness.record_message();
-        if let Incoming::Push(fields) = &incoming {
-            self.handle_invalidation(fields);
-            self.handle_pubsub_push(fields);
-            return Ok(());
-        }
-        let Session { greeting, out, time_outs, in_flight, .. } = &mut *self.session;
-        time_outs.record_reply();
-        if !greeting.is_over() {
-            greeting.handle(self.now, incoming, &mut self.link.old, out);
-            if greeting.is_over() && greeting.final_refusal().is_none() {
-                self.handle_first_look();
-                if self.session.greeting.refusal().is_none() {
-                    self.accept();
-                }
-            }
-            return Ok(());
-        }
-        if let Some(refusal) = greeting.final_refusal() {
-            // The connection cannot be used, for example because the server is a replica. The
-            // server may still answer the pipelined requests, but those answers cannot be trusted,
-            // so end the connection.
-            return Err(refusal.clone());
-        }
-        if greeting.refusal().is_some() {
-            return self.handle_behind_refusal(incoming);
-        }
-        match in_flight.pop() {
-            Some(expected) => self.handle_reply(expected, incoming),
-            None => Err(self.protocol_error("a reply to no request")),
-        }
-    }
-
-    fn handle_reply(&mut self, expected: Expected, incoming: Incoming) -> Result<(), NodeError> {
-        match expected {
-            Expected::Op { request, form, proves_rights } => {
-                self.check_test_message();
-                if proves_rights && matches!(incoming, Incoming::Reply(_)) {
-                    self.session.scripts.record_permitted(&request);
-                }
-                return self.handle_op_reply(request, form, incoming);
-            }
-            Expected::Batch { requests, id } => {
-                return self.handle_batch_reply(requests, id, incoming);
-            }
-            Expected::Acknowledgement => return self.handle_acknowledgement(&incoming),
-            Expected::Confirmers => {
-                return self.end_batch(Some(look::read(&incoming, &self.link.server)));
-            }
-            Expected::Tracking(command) => return self.handle_tracking(command, incoming),
-            Expected::Role => {
-                self.check_test_message();
-                self.handle_role(&incoming);
-            }
-            Expected::Statistics => self.handle_statistics(&incoming),
-            Expected::Look { scope, sent } => self.handle_look(scope, sent, &incoming),
-            Expected::Login => {
-                if let Incoming::Error(error_text) = incoming {
-                    self.session.refused_login = Some(self.link.server.refusal(&error_text));
-                }
-            }
-            Expected::PubSub(command) => return self.handle_pubsub_reply(command, &incoming),
-            Expected::Listeners(channel) => self.handle_listener_count(channel, &incoming),
-            Expected::Measurement(key) => self.handle_measurement(key, &incoming),
-            // Ignore this reply: if `ASKING` is refused, so is the request that follows it.
-            Expected::Asking => {}
-        }
-        Ok(())
-    }
-
-    /// Records that the server has accepted the connection.
-    fn accept(&mut self) {
-        self.link.facts.record_instance(self.session.greeting.server_info());
-        self.link.notify(Notice::StatusChanged);
-        self.session.accepted = Some(self.now);
-        if !mem::take(&mut self.link.is_following)
-            && let Some(instance) = self.session.greeting.server_info().id().cloned()
-        {
-            self.link.emit(LinkEvent::InstanceMet(instance));
-        }
-        if self.link.was_interrupted {
-            self.link.emit(LinkEvent::Reconnected);
-        }
-        if self.session.greeting.has_resp3() {
-            self.link.facts.record_resp3();
-        } else {
-            // The server reports changed keys by push messages, which need RESP3.
-            self.give_up_tracking(self.link.facts.evidence_of_resp2());
-        }
-        if self.is_cluster() {
-            self.link.emit(LinkEvent::ClusterFound);
-            self.move_waiters_to_slots();
-        }
-        // The first request may have left with the greeting, and may be the last for hours. So ask
-        // now for what the greeting's look has made due.
-        if !self.link.purpose.is_acknowledged {
-            self.write_due_look(false);
-        }
     }
 }
 
