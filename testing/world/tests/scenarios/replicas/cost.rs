@@ -29,6 +29,18 @@ fn round_trips(time: Duration) -> u128 {
     time.as_millis() / 50
 }
 
+/// How often the server was asked for `INFO replication`, for `INFO commandstats`, and for any other
+/// `INFO`, since this was last asked.
+fn kinds_of_looks(server: &Server) -> [usize; 3] {
+    let mut counts = [0; 3];
+    for look in server.take_received().iter().filter(|it| it.command == "info") {
+        let asks_for = |section: &str| look.arguments.iter().any(|it| it == section.as_bytes());
+        let kind = ["replication", "commandstats"].into_iter().position(asks_for);
+        counts[kind.unwrap_or(2)] += 1;
+    }
+    counts
+}
+
 #[test]
 fn without_replicas_a_sale_takes_no_wait_and_no_further_round_trip() {
     for has_tool in [false, true] {
@@ -43,8 +55,11 @@ fn without_replicas_a_sale_takes_no_wait_and_no_further_round_trip() {
 
         assert_eq!(round_trips(time), 3 * 30);
         assert_eq!(primary.calls("wait"), 0);
-        let looks = primary.take_received().iter().filter(|it| it.command == "info").count();
+        let [looks, counts, checks] = kinds_of_looks(&primary);
         assert!((3..=5).contains(&looks), "{looks} in {time:?}");
+        // The server's statistics do not tell a tool from a replica that has left.
+        let most = if has_tool { looks } else { 0 };
+        assert!(counts <= most && checks <= most, "{counts} counts and {checks} checks");
     }
 }
 
@@ -82,8 +97,9 @@ fn a_waiter_looks_once_a_second_at_a_primary_with_a_replica_and_else_only_with_i
 
         world.advance(secs(60));
 
-        let looks = primary.take_received().iter().filter(|it| it.command == "info").count();
-        assert!(looks <= most + 2, "{looks} with {replicas} replicas and {setting:?}");
+        let [looks, counts, whole] = kinds_of_looks(&primary);
+        assert!(looks + whole <= most + 2, "{looks} with {replicas} replicas and {setting:?}");
+        assert!(counts <= 2, "{counts} with {replicas} replicas and {setting:?}");
     }
 }
 

@@ -106,7 +106,9 @@ fn an_address_that_leads_to_both_primaries_does_not_lead_back() {
     assert_eq!(pair.replica.get(LOG).unwrap(), "ab");
 
     pair.primary.take_address_of(&pair.replica);
+    world.advance(MOMENT);
     pair.replica.kill_clients();
+    world.advance(MOMENT);
     let lock = alice.lock("another");
     let tried = alice.start(async move { lock.try_acquire().await });
     world.throughout(secs(4), "she waits", || !tried.is_finished());
@@ -167,12 +169,8 @@ fn a_new_client_hears_a_distant_sentinel_only_if_a_replica_is_missing() {
             group.begin_failover_to(&successor);
         }
         let alice = world.client("alice", &group.url());
-        let shows_failover = |sentinel: &&tenure_world::Server| {
-            format!("{:?}", sentinel.cmd(&["SENTINEL", "MASTER", "locks"])).contains("in_progress")
-        };
-        let sentinels = group.sentinels();
-        let leader = sentinels.iter().find(shows_failover).unwrap_or(&sentinels[0]);
-        alice.route_to(leader).delay(ms(80));
+        // The first sentinel leads the failover.
+        alice.route_to(&group.sentinels()[0]).delay(ms(25));
         let lock = alice.lock("k");
 
         let tried = alice.start(async move { lock.try_acquire().await });

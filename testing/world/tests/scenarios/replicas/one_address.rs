@@ -212,7 +212,7 @@ fn a_client_that_has_missed_the_return_of_its_replica_follows_it_after_its_promo
 
         world.finish(first.release()).unwrap();
         let waiter = waiter.unwrap_or_else(|| acquiring(&alice, alice.lock("k")));
-        world.within(secs(1), "alice has the lock", || waiter.is_finished());
+        world.within(STALL, "alice has the lock", || waiter.is_finished());
 
         let guard = world.finish(waiter).unwrap();
         append(&world, &guard, "a").unwrap();

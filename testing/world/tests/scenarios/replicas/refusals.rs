@@ -82,7 +82,8 @@ fn a_wait_that_does_not_work_is_left_out_for_a_minute() {
             }
 
             let received = pair.primary.take_received();
-            assert_eq!(received.iter().filter(|it| it.command == "wait").count(), 2);
+            // Each minute takes two, since one failure shows nothing.
+            assert_eq!(received.iter().filter(|it| it.command == "wait").count(), 4);
             assert_eq!(warnings(world, NO_WAIT).len(), 1);
         });
     }
