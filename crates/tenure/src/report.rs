@@ -45,11 +45,13 @@ pub struct NodeReport {
 /// What a client knows about the replicas that confirm its writes at one primary.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Confirmers {
-    /// The addresses of the counted replicas; `None` if the client waits for a fixed number, or has
-    /// not reached the primary.
+    /// The addresses of the counted replicas; `None` if the client waits for a fixed number, has
+    /// not reached the primary, or may not run `INFO`.
     pub(crate) counted: Option<Vec<String>>,
     /// Whether no replica is counted, because `WAIT` does not work.
     pub(crate) lacks_wait: bool,
+    /// Whether the server lists a replica in a form that the client cannot count.
+    pub(crate) has_uncountable: bool,
     /// How long the replicas took to confirm the last write; `None` if they have not confirmed it.
     pub(crate) delay: Option<Duration>,
 }

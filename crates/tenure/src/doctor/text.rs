@@ -30,6 +30,7 @@ impl fmt::Display for Report {
         }
         writeln!(f, "exclusion:  {}", self.guarantee.exclusion())?;
         writeln!(f, "fencing:    tokens are {}", self.guarantee.numbers())?;
+        write_stalls(f, self)?;
         if let Some(crash) = self.crash {
             writeln!(f, "in a crash: {crash}")?;
         }
@@ -76,6 +77,27 @@ fn write_confirmers(f: &mut fmt::Formatter<'_>, server: &Server) -> fmt::Result 
     };
     let took = server.confirmation.map(|it| format!(" (confirmed in {it:.1?})"));
     writeln!(f, "              writes wait for {replicas}{}", took.unwrap_or_default())
+}
+
+/// Writes what the default wait for replicas costs, and where its limits are listed.
+fn write_stalls(f: &mut fmt::Formatter<'_>, report: &Report) -> fmt::Result {
+    let mut counted = report.servers.iter().filter_map(|it| it.counted_replicas.as_ref());
+    if counted.all(Vec::is_empty) {
+        return Ok(());
+    }
+    writeln!(
+        f,
+        "replicas:   one that stops delays writes for 3 s, and counts again when it answers"
+    )?;
+    let longer = match report.setup {
+        Setup::Server => Some("several that stop together, or a switchover that is taken back,"),
+        Setup::Cluster => Some("several of one shard that stop together"),
+        _ => None,
+    };
+    if let Some(longer) = longer {
+        writeln!(f, "            {longer} delay them for 15 s")?;
+    }
+    writeln!(f, "            SAFETY.md lists the failovers in which no client can keep a write")
 }
 
 fn described(server: &Server) -> String {

@@ -316,6 +316,8 @@ export const FAILURES = new Map([
     "add +wait to the user's ACL, or let a failover lose locks and commits with ?replicas=0",
     "给用户的 ACL 加上 `+wait`，或用 `?replicas=0` 接受故障转移可能丢失锁和提交",
   ],
+  ["leads to a primary that has just been replaced", "指向一个刚被替换的主节点"],
+  ["try again, and stop or demote that server", "请重试，并停止那台服务器或把它降为副本"],
   ["refuses WAIT, which ?replicas=N needs", "拒绝了 `?replicas=N` 所需的 WAIT"],
   ["permit WAIT, or set ?replicas=0 in the address", "允许 WAIT，或在地址中设置 `?replicas=0`"],
   [
@@ -361,6 +363,10 @@ export const FAILURES = new Map([
   [
     "start Garnet with both options; with --lua alone, a lock may get a second holder",
     "启动 Garnet 时带上这两个参数；只带 `--lua` 时，锁可能出现第二个持有者",
+  ],
+  [
+    "it has evicted some, and does not show its maxmemory",
+    "淘汰过 key，而且不显示它的 `maxmemory`",
   ],
   ["it has evicted some within the last minute", "最近一分钟内淘汰过 key"],
   ["it uses over 90 % of its maxmemory", "内存用量超过了 `maxmemory` 的 90%"],

@@ -57,13 +57,17 @@ export const PHRASES = {
   unconfirmed: "副本没有确认写入，因此不授予锁",
   restore_counted_replicas:
     "如果正在故障转移，请等它完成；否则请恢复副本，并确认地址中列出的哨兵（如果有）都在运行",
-  permit_info_for_replicas: "允许 INFO，因为客户端只等待其中列出的副本",
+  permit_info_for_replicas:
+    "允许 INFO；否则客户端只能通过 WAIT 发现副本，能防住的故障转移更少（见 SAFETY.zh-CN.md）",
   not_tried: "没有在这台服务器上试加锁",
   no_wait: "服务器有副本，但 WAIT 被拒绝或不起作用，故障转移可能导致第二个持有者",
   permit_wait: "给当前用户的 ACL 加上 `+wait`（见 docs/zh-CN/acl.md），或不经代理直接连接",
+  uncountable_replicas:
+    "INFO 不显示副本已有哪些写入，客户端因此不等待任何副本，故障转移可能导致第二个持有者",
+  set_one_replica: "如果它有副本，请在地址中设置 `replicas=1`，否则设置 `replicas=0`",
   uncounted_replicas:
     "共有 {replicas} 个副本，但客户端只等待其中 {count} 个，故障转移可能导致第二个持有者",
-  repair_replicas: "修复或移除宕机或落后的副本，等待刚加入的副本追平，并允许 INFO",
+  repair_replicas: "修复或移除宕机或落后的副本，并等待仍在加载数据的副本",
   whether_clients_wait: "客户端是否会等待每个可能接替它的副本",
 
   // A fixed number of replicas.

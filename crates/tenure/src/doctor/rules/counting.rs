@@ -34,6 +34,9 @@ pub(super) fn loss(server: &ServerFacts, readings: &Readings) -> Option<Finding>
     if server.confirmers().is_some_and(|it| it.lacks_wait) {
         return Some(no_wait());
     }
+    if server.confirmers().is_some_and(|it| it.has_uncountable) {
+        return Some(uncountable());
+    }
     // Leave out the primary's own number, which includes migration tools.
     let known = server.known_replicas.clone().unwrap_or_default();
     let replicas = known.max(server.replicas.len() as u64);
@@ -43,7 +46,8 @@ pub(super) fn loss(server: &ServerFacts, readings: &Readings) -> Option<Finding>
             reason,
             phrase!(
                 "permit_info_for_replicas",
-                "permit INFO, since clients wait only for the replicas in it"
+                "permit INFO; without it, clients find replicas only through WAIT, which protects \
+                 against fewer failovers (SAFETY.md)"
             ),
         )),
         (None, _) if replicas > 0 => Some(unknown(
@@ -67,6 +71,19 @@ fn no_wait() -> Finding {
     Finding::warning("no_wait", meaning, remedy)
 }
 
+fn uncountable() -> Finding {
+    let meaning = phrase!(
+        "uncountable_replicas",
+        "its INFO does not show which writes its replicas have, so clients wait for none, and a \
+         failover may make a second holder"
+    );
+    let remedy = phrase!(
+        "set_one_replica",
+        "put `replicas=1` into the address if it has a replica, or else `replicas=0`"
+    );
+    Finding::warning("replica_loss", meaning, remedy)
+}
+
 fn uncounted(replicas: u64, count: u64) -> Finding {
     let meaning = phrase!(
         "uncounted_replicas",
@@ -76,8 +93,8 @@ fn uncounted(replicas: u64, count: u64) -> Finding {
     );
     let remedy = phrase!(
         "repair_replicas",
-        "repair or remove each replica that is down or lags, wait for one that has just joined, \
-         and permit INFO"
+        "repair or remove each replica that is down or lags, and wait for one that still loads its \
+         copy"
     );
     let finding = Finding::warning("replica_loss", meaning, remedy);
     finding.number("replicas", replicas).number("acknowledged", count).text("counted", "yes")

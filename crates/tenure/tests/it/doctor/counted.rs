@@ -37,6 +37,7 @@ fn the_counted_replicas_are_named_with_the_time_that_they_take() {
     assert!(report.servers[0].confirmation >= Some(ms(50)), "{report}");
     let line = format!("writes wait for {} (confirmed in ", name(&replica));
     assert!(report.to_string().contains(&line), "{report}");
+    assert!(report.to_string().contains("taken back, delay them for 15 s"), "{report}");
 
     let fixed = examine(&(slow.url() + "?replicas=1"));
     assert_eq!(fixed.servers[0].counted_replicas, None);
@@ -87,6 +88,19 @@ fn a_wait_that_is_unknown_or_never_waits_is_reported() {
         assert_eq!(report.servers[0].counted_replicas, Some(Vec::new()));
         assert_eq!(report.servers[0].confirmation, None);
     }
+}
+
+#[test]
+fn a_replica_that_is_listed_without_an_offset_needs_a_fixed_number() {
+    let primary = sound().tcp().start();
+    let service = RefusingProxy::to(&primary, |command| {
+        const LISTING: &str = "role:master\r\nslave0:ip=10.0.0.2,port=6379,state=online,lag=0\r\n";
+        let is_look = matches!(command, [name] if name.eq_ignore_ascii_case(b"INFO"));
+        is_look.then(|| Refusal::Instead(["ECHO", LISTING].map(Vec::from).into()))
+    });
+    let report = examine(&service.url());
+    let finding = only(&report, "replica_loss", Severity::Warning);
+    assert!(finding.remedy.contains("`replicas=1`"), "{report}");
 }
 
 #[test]

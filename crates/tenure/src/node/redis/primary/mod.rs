@@ -101,10 +101,13 @@ impl KnownPrimary {
         let rule = self.rule.borrow();
         let replicas = rule.replicas();
         let names = || replicas.counted().map(ToString::to_string).collect();
+        let counted: Option<Vec<_>> = (replicas.has_looked() && !rule.is_blind()).then(names);
+        let counts_any = counted.as_ref().is_some_and(|names| !names.is_empty());
         Confirmers {
-            counted: replicas.has_looked().then(names),
+            counted,
             lacks_wait: replicas.lacks_wait(now),
-            delay: self.last_delay.get().filter(|_| self.must_confirm()),
+            has_uncountable: rule.has_uncountable(),
+            delay: if counts_any || self.fixed > Some(0) { self.last_delay.get() } else { None },
         }
     }
 
