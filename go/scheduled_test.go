@@ -420,9 +420,10 @@ func TestCloseEndsAScheduledJob(t *testing.T) {
 func TestAnIdleScheduledJobSendsOneRequestAMinute(t *testing.T) {
 	forJobsOnOneServer(t, func(w *jobWorld) {
 		a := w.at("2024-05-10 03:10 +00").start(hourly, w.forbidden)
-		before := len(a.commands())
+		before, looksBefore := len(a.commands()), a.looks()
 		time.Sleep(10*time.Minute + time.Second)
-		w.check(len(a.commands()) == before+10, "the client has sent %q", a.commands()[before:])
+		// Each request takes a look along, which would show a new policy that evicts.
+		w.check(len(a.commands()) == before+20 && a.looks() == looksBefore+10, "the client has sent %q", a.commands()[before:])
 	})
 }
 

@@ -111,6 +111,8 @@ func encode(value any) string {
 	switch value := value.(type) {
 	case wire.Refusal:
 		return "-" + string(value) + "\r\n"
+	case int64:
+		return fmt.Sprintf(":%d\r\n", value)
 	case string:
 		return fmt.Sprintf("$%d\r\n%s\r\n", len(value), value)
 	case []any:

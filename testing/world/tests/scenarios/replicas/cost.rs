@@ -32,13 +32,14 @@ fn round_trips(time: Duration) -> u128 {
 /// How often the server was asked for `INFO replication`, for `INFO commandstats`, and for any other
 /// `INFO`, since this was last asked.
 fn kinds_of_looks(server: &Server) -> [usize; 3] {
-    let mut counts = [0; 3];
-    for look in server.take_received().iter().filter(|it| it.command == "info") {
-        let asks_for = |section: &str| look.arguments.iter().any(|it| it == section.as_bytes());
-        let kind = ["replication", "commandstats"].into_iter().position(asks_for);
-        counts[kind.unwrap_or(2)] += 1;
-    }
-    counts
+    let mut looks = server.take_received();
+    looks.retain(|it| it.command == "info");
+    let count = |section: &str| {
+        looks.iter().filter(|look| look.arguments.iter().any(|it| it == section.as_bytes())).count()
+    };
+    let replication = count("replication");
+    let statistics = count("commandstats");
+    [replication, statistics, looks.len() - replication - statistics]
 }
 
 #[test]
