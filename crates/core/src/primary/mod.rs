@@ -198,7 +198,7 @@ impl Primary {
     /// for a request whose `WAIT` has a look behind it.
     pub fn take_due_count(&mut self, now: Timestamp) -> bool {
         // The counts while a replica fails keep its departure from being taken for an unseen one.
-        let do_replicas_confirm = self.replicas.counts_any() && !self.is_failing;
+        let do_replicas_confirm = self.replicas.would_reveal_failover() && !self.is_failing;
         self.settings.is_at_single_address
             && !self.is_blind()
             && self.replicas.takes_looks(now)
@@ -342,8 +342,7 @@ impl Primary {
         }
         self.address.record_look(now, listing);
         let has_left = statistics.is_some_and(|it| self.address.record_count(now, listing, it));
-        // While a replica counts, its `WAIT` reveals a former primary.
-        if self.replicas.counts_any() {
+        if self.replicas.would_reveal_failover() {
             return actions;
         }
         // A connected follower may have raised the count itself, as a tool or Valkey's second
@@ -400,14 +399,15 @@ impl Primary {
         listing: &Listing<'_>,
         witness: impl Fn() -> Witness,
     ) -> (Verdict, Actions) {
-        let is_too_old = |since| wait.connected.is_some_and(|connected| connected < since);
-        if self.address.is_replaced(now, listing)
-            || self.must_reconnect_since.is_some_and(is_too_old)
-        {
+        if self.address.is_replaced(now, listing) {
             return (Verdict::InDoubt, Actions::default());
         }
-        let (verdict, warning) = self.replicas.judge(now, wait, listing, witness);
-        let mut must_leave = self.must_reconnect_since.take().is_some();
+        let (mut verdict, warning) = self.replicas.judge(now, wait, listing, witness);
+        let has_reconnected = |since: &mut Timestamp| wait.connected.is_none_or(|at| at >= *since);
+        let mut must_leave = self.must_reconnect_since.take_if(has_reconnected).is_some();
+        if self.must_reconnect_since.is_some() {
+            verdict = Verdict::InDoubt;
+        }
         if let Some(Warning::GaveUp(names)) = &warning {
             // A new connection's `WAIT 0` also counts a frozen replica, until the server drops it.
             if let Some(blindness) = &mut self.blindness {

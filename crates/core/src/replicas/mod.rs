@@ -130,9 +130,14 @@ impl Replicas {
         self.counts_any() || self.expects_replica || self.awaits_sentinel
     }
 
-    /// Whether a `WAIT` would reveal that the primary was replaced.
     pub(crate) const fn counts_any(&self) -> bool {
         !self.counted.is_empty()
+    }
+
+    /// Whether a `WAIT` would reveal that the primary was replaced. One for a replica on trial does
+    /// not, since that is just excused.
+    pub(crate) fn would_reveal_failover(&self) -> bool {
+        self.counted.iter().any(|replica| !replica.is_on_trial)
     }
 
     /// The replicas that must confirm each write.

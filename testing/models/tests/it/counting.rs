@@ -53,10 +53,14 @@ fn a_confirmed_write_is_at_each_replica_that_was_seen_and_not_given_up() {
             "Replicate",
             "FallSilent",
             "HangUp",
-            "Restart",
             "Promote",
         ]);
     }
+}
+
+#[test]
+fn a_replica_that_restarts_empty_has_each_write_from_when_it_was_seen_level() {
+    assert_safe(CountingConfig { writes: 3, ..REAL }).assert_sound_in_all_states(&["Restart"]);
 }
 
 #[test]
