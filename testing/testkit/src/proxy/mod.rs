@@ -43,8 +43,13 @@ impl Proxy {
 
     /// Sends new connections to another server, as a load balancer does. Open ones stay.
     pub fn redirect(&self, server: &Server) {
-        *self.shared.target.lock().unwrap_or_else(PoisonError::into_inner) =
-            server.address().clone();
+        self.alternate(&[server]);
+    }
+
+    /// Sends new connections to these servers in turn, beginning with the first. Open ones stay.
+    pub fn alternate(&self, servers: &[&Server]) {
+        let targets = servers.iter().map(|server| server.address().clone()).collect();
+        *self.shared.targets.lock().unwrap_or_else(PoisonError::into_inner) = targets;
     }
 
     /// Delays requests and replies by this time each, and keeps their order.

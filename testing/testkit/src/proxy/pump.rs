@@ -1,7 +1,7 @@
 //! The threads of a proxy: each connection has two for reading and two for writing.
 
 use std::io::{self, Read, Write};
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
@@ -17,8 +17,8 @@ pub(super) fn open(client: SocketStream, shared: &Arc<ProxyShared>) {
         state.accepted += 1;
         (state.accepted, state.rules.black_hole)
     };
-    let target = shared.target.lock().unwrap_or_else(PoisonError::into_inner).clone();
-    let server = if black_hole { None } else { target.connect().ok() };
+    let target = shared.next_target().filter(|_| !black_hole);
+    let server = target.and_then(|target| target.connect().ok());
     // If the client does not read, a write must end now and then, so that the thread notices a cut.
     drop(client.set_write_timeout(Some(LOOK_UP)));
     if server.is_none() && !black_hole {

@@ -13,7 +13,8 @@ use crate::{ServerEndpoint, SocketStream};
 /// Shared by the proxy and its threads.
 #[derive(Debug)]
 pub(super) struct ProxyShared {
-    pub(super) target: Mutex<ServerEndpoint>,
+    /// The servers of the next connections, in their order.
+    pub(super) targets: Mutex<VecDeque<ServerEndpoint>>,
     pub(super) changed: Condvar,
     state: Mutex<ProxyState>,
 }
@@ -53,7 +54,16 @@ pub(super) struct Lane {
 
 impl ProxyShared {
     pub(super) fn new(target: ServerEndpoint) -> Self {
-        Self { target: Mutex::new(target), changed: Condvar::new(), state: Mutex::default() }
+        let targets = Mutex::new(VecDeque::from([target]));
+        Self { targets, changed: Condvar::new(), state: Mutex::default() }
+    }
+
+    /// The server whose turn it is, if the proxy has any.
+    pub(super) fn next_target(&self) -> Option<ServerEndpoint> {
+        let mut targets = self.targets.lock().unwrap_or_else(PoisonError::into_inner);
+        let target = targets.pop_front()?;
+        targets.push_back(target.clone());
+        Some(target)
     }
 
     pub(super) fn lock(&self) -> MutexGuard<'_, ProxyState> {

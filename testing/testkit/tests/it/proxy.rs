@@ -47,6 +47,23 @@ fn a_good_network_passes_everything() {
 }
 
 #[test]
+fn new_connections_alternate_between_servers_and_open_ones_stay() {
+    let (first, proxy) = behind();
+    let second = Server::start(ServerKind::Redis70);
+    first.cmd(&["SET", "number", "1"]);
+    second.cmd(&["SET", "number", "2"]);
+    let number = |raw: &mut Raw| raw.cmd(&["INCRBY", "number", "0"]).int();
+    let mut open = proxy.raw();
+    assert_eq!(number(&mut open), 1);
+
+    proxy.alternate(&[&second, &first]);
+    assert_eq!([(); 4].map(|()| number(&mut proxy.raw())), [2, 1, 2, 1]);
+    proxy.redirect(&second);
+    assert_eq!([(); 2].map(|()| number(&mut proxy.raw())), [2, 2]);
+    assert_eq!(number(&mut open), 1);
+}
+
+#[test]
 fn delays_hold_per_direction_and_heal_delivers_in_order() {
     let (server, proxy) = behind();
     let mut raw = proxy.raw();
