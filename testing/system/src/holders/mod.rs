@@ -17,7 +17,7 @@ use tenure_testkit::workspace_dir;
 
 pub use self::counters::Counters;
 use self::rust::Settings;
-pub use self::workload::{TAG, Workload};
+pub use self::workload::{SALES_BEFORE_LULL, TAG, Workload};
 use crate::history::micros;
 use crate::toolchains::{
     build_go_program, ensure_node_package, go_program, go_race_program, node_program,

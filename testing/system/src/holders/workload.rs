@@ -11,6 +11,9 @@ use crate::history::{Claim, Micros, Rule, micros};
 /// The beginning of every key. All are in one slot, so that each fault concerns them all.
 pub const TAG: &str = "{soak}";
 
+/// How often the first two clients of [`Workload::Lull`] commit before they fall idle.
+pub const SALES_BEFORE_LULL: usize = 10;
+
 /// The work of each client process in a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Workload {
@@ -22,6 +25,13 @@ pub enum Workload {
     /// odd numbers have different keys. Otherwise one that waits for replicas would hold up the
     /// other, and so hide its losses.
     TwoShops,
+    /// Audited holds of one key, short enough for several commits within a planned failover. Clients
+    /// have different keys as in [`Self::TwoShops`].
+    QuickSales,
+    /// The same, but the first two clients soon make no call for 15 s.
+    Lull,
+    /// Audited tries at 20 keys in turn, so that a client keeps writing after a lost release.
+    Catalogue,
     /// Like [`Self::Contended`], with 16 workers, and holds as short as possible.
     Crowded,
     /// Three keys: with short holds, with holds that outlast the TTL, and with work in one step.
@@ -61,6 +71,10 @@ impl Workload {
             // No order: on a shared host, a command may take seconds to start and join the queue.
             Self::Audited => &[Rule::NoStarvation, Rule::KeptCommits],
             Self::TwoShops => &[Rule::Order, Rule::NoStarvation, Rule::Counters, Rule::KeptCommits],
+            Self::QuickSales | Self::Lull => {
+                &[Rule::NoStarvation, Rule::Counters, Rule::KeptCommits]
+            }
+            Self::Catalogue => &[Rule::Counters, Rule::KeptCommits],
             Self::Crowded => &[Rule::NoStarvation, Rule::Counters],
             Self::TwoKeys | Self::Cancellations | Self::Busy => &[Rule::Order, Rule::NoStarvation],
             Self::MixedSizes => &[Rule::Order, Rule::FairShare],
@@ -100,6 +114,7 @@ impl Workload {
             let at = |key| Turn { wait: Some(0), rest, ..turn(&format!("{name}:{key}"), hold) };
             (0..keys).map(|key: usize| task(1, at(key))).collect()
         };
+        let quick_sale = || audited(counted(&format!("short:{}", number % 2), 50 * MS));
         match self {
             Self::Contended => vec![task(2, counted("short", 20 * MS))],
             Self::Crowded => vec![task(16, counted("short", MS / 2))],
@@ -115,6 +130,22 @@ impl Workload {
                     audited(in_one_step(&format!("one-step:{}", number % 2), ttl / 2, ttl / 4)),
                 ),
             ],
+            Self::Lull if number < 2 => {
+                let mut turns = vec![quick_sale(); SALES_BEFORE_LULL - 1];
+                turns.push(Turn { rest: 15_000 * MS, ..quick_sale() });
+                // More than fit into the rest of a run, so that no second lull begins.
+                turns.resize(1_000, quick_sale());
+                vec![Task { workers: 1, turns }]
+            }
+            Self::QuickSales | Self::Lull => vec![task(1, quick_sale())],
+            Self::Catalogue => {
+                let at = |item| Turn {
+                    wait: Some(0),
+                    rest: 20 * MS,
+                    ..audited(counted(&format!("item:{}:{item}", number % 2), 20 * MS))
+                };
+                vec![Task { workers: 1, turns: (0..20).map(at).collect() }]
+            }
             Self::Failover => vec![
                 task(1, counted("short", 50 * MS)),
                 task(1, counted("renewed", ttl * 4 / 3)),

@@ -242,6 +242,13 @@ impl<'a> Failover<'a> {
         Self { old: servers.primary_of(TAG), replicas: servers.replicas_of(TAG) }
     }
 
+    /// The same, with the standby behind a single address as a replica.
+    pub(super) fn with_standby(site: &'a Site) -> Self {
+        let mut roles = Self::of(&site.servers);
+        roles.replicas.extend(&site.standby);
+        roles
+    }
+
     fn prepare(run: &Run<'a>) -> Self {
         let failover = Self::of(run.servers);
         wait_for_a_fresh_hold(run);

@@ -9,6 +9,7 @@ mod cloud;
 mod failovers;
 mod failures;
 mod job_failover;
+mod maintenance;
 mod moving_data;
 mod partitions;
 mod plans;

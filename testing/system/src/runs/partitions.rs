@@ -47,7 +47,7 @@ pub(super) fn cut_off_with_a_replica(run: &mut Run<'_>) {
 
 /// An operator orders `SENTINEL FAILOVER` while all servers are healthy.
 pub(super) fn fail_over_by_hand(run: &mut Run<'_>) {
-    let roles = roles(run);
+    let roles = Failover::with_standby(run.site);
     fail_over(run, "fail over by hand", &roles, |run| take_over(run.servers));
 }
 
@@ -59,15 +59,9 @@ fn isolate(run: &Run<'_>, roles: &Failover<'_>, wire: &Wire) {
 }
 
 fn break_wire(run: &mut Run<'_>, name: &str, inject: impl FnOnce(&Run<'_>, &Failover<'_>, &Wire)) {
-    let roles = roles(run);
+    let roles = Failover::with_standby(run.site);
     let wire = Wire::before(&roles, run.site);
     fail_over(run, name, &roles, |run| inject(run, &roles, &wire));
-}
-
-fn roles<'a>(run: &Run<'a>) -> Failover<'a> {
-    let mut roles = Failover::of(run.servers);
-    roles.replicas.extend(&run.site.standby);
-    roles
 }
 
 /// Two holders meet the fault, and two more start after the promotion. The old primary stays as the
@@ -78,7 +72,7 @@ fn fail_over<'a>(
     roles: &Failover<'a>,
     inject: impl FnOnce(&Run<'_>),
 ) {
-    add_two_holders(run);
+    run.add_two_holders();
     for seat in &run.holders {
         wait_until("the holder commits", || run.count_commits(seat.number) >= 5);
     }
@@ -92,15 +86,10 @@ fn fail_over<'a>(
         }
         roles.promoted()
     });
-    add_two_holders(run);
+    run.add_two_holders();
     sleep(run.plan.calm);
     run.wait_for_holders();
     run.finish_at(|| new);
-}
-
-fn add_two_holders(run: &mut Run<'_>) {
-    run.add_holder();
-    run.add_holder();
 }
 
 /// After how long the service at one address replaces a silent primary: Sentinel's default.

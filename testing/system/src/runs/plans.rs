@@ -13,6 +13,10 @@ use super::failovers::{
     crash, freeze, kill, lag, late_release, move_keys, move_slot, open_slot, partition, promote,
     replace_by_hand, unseen_kill,
 };
+use super::maintenance::{
+    fail_over_after_a_pause, fail_over_behind_backups, fail_over_behind_round_robin,
+    fail_over_behind_weights, fail_over_from_afar, move_while_idle, switch_over_after_a_restart,
+};
 use super::moving_data::{lagging_read_replica, migrate_shares};
 use super::partitions::{
     cut_off, cut_off_with_a_replica, fail_over_by_hand, reset_and_cut_off, stall_and_kill,
@@ -25,12 +29,21 @@ use super::storms::{
 use crate::history::Rule;
 use crate::holders::Client::{Command, Go, Node, Python, Rust};
 use crate::holders::Workload::{
-    Busy, Cancellations, Contended, Crowded, Failover, Leaders, Leases, LimitOnWork, MixedSizes,
-    Pooled, Shares, Tries, TwoKeys, TwoShops, Varied,
+    self, Busy, Cancellations, Catalogue, Contended, Crowded, Failover, Leaders, Leases,
+    LimitOnWork, Lull, MixedSizes, Pooled, QuickSales, Shares, Tries, TwoKeys, TwoShops, Varied,
 };
 
 pub(super) fn all() -> Vec<Plan> {
-    [storms(), overloads(), failovers(), partitions(), new_addresses(), administration()].concat()
+    [
+        storms(),
+        overloads(),
+        failovers(),
+        partitions(),
+        maintenance(),
+        new_addresses(),
+        administration(),
+    ]
+    .concat()
 }
 
 fn storms() -> Vec<Plan> {
@@ -129,20 +142,27 @@ fn failovers() -> Vec<Plan> {
     plans
 }
 
-/// What the default protects, with the default times of clients and servers. Python and Go share
-/// each run.
+/// A failover with the default times of clients and servers. Python and Go share each run.
+fn with_defaults(
+    name: &'static str,
+    stage: Stage,
+    workload: Workload,
+    faults: &'static [Fault],
+) -> Plan {
+    let mut plan = Plan::new(name, stage, workload, faults).rules(&[Rule::Resumed]);
+    plan.detection = Detection::Default;
+    plan.partner = Some(Python);
+    // The failover may lose a release.
+    plan.limits.recovery += TTL;
+    plan.calm += TTL;
+    plan.processes(0).clients(&[Go]).in_ci(&[Go])
+}
+
+/// What the default protects in a partition.
 fn partitions() -> Vec<Plan> {
     use Stage::{Cluster, Pair, Sentinel};
 
-    let plan = |name, stage, faults: &'static [Fault]| {
-        let mut plan = Plan::new(name, stage, TwoShops, faults).rules(&[Rule::Resumed]);
-        plan.detection = Detection::Default;
-        plan.partner = Some(Python);
-        // The failover may lose a release.
-        plan.limits.recovery += TTL;
-        plan.calm += TTL;
-        plan.processes(0).clients(&[Go]).in_ci(&[Go])
-    };
+    let plan = |name, stage, faults: &'static [Fault]| with_defaults(name, stage, TwoShops, faults);
     let losing = |name, stage, faults| {
         let mut plan = plan(name, stage, faults);
         plan.rules = vec![Rule::Complete, Rule::ControlLosesCommits];
@@ -176,6 +196,34 @@ fn partitions() -> Vec<Plan> {
         }
     }
     plans
+}
+
+/// What the default protects in a planned failover.
+fn maintenance() -> Vec<Plan> {
+    use Stage::{Pair, Sentinel, SentinelPair, Server};
+
+    let plan =
+        |name, stage, faults: &'static [Fault]| with_defaults(name, stage, QuickSales, faults);
+    vec![
+        plan("default_planned_restart", Pair, &[switch_over_after_a_restart]),
+        plan("default_planned_pause", SentinelPair, &[fail_over_after_a_pause]),
+        with_defaults("default_planned_move", Server, Lull, &[move_while_idle]),
+        plan("default_planned_distant", SentinelPair, &[fail_over_from_afar]),
+        plan("default_planned_distant", Sentinel, &[fail_over_from_afar]),
+        with_defaults(
+            "default_planned_round_robin",
+            SentinelPair,
+            Catalogue,
+            &[fail_over_behind_round_robin],
+        ),
+        with_defaults(
+            "default_planned_weights",
+            SentinelPair,
+            Catalogue,
+            &[fail_over_behind_weights],
+        ),
+        plan("default_planned_backups", Sentinel, &[fail_over_behind_backups]),
+    ]
 }
 
 fn new_addresses() -> Vec<Plan> {

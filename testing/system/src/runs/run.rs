@@ -210,21 +210,55 @@ impl<'a> Run<'a> {
         self.add_holder_at(&url, proxies);
     }
 
-    /// The same with a network that the caller has prepared.
+    /// Starts a process of each client in a plan that mixes two.
+    pub(super) fn add_two_holders(&mut self) {
+        self.add_holder();
+        self.add_holder();
+    }
+
+    /// Starts one more client process, with a network that the caller has prepared.
     pub(super) fn add_holder_at(&mut self, url: &str, proxies: Vec<Proxy>) {
         let number = self.holders.len();
-        let url = match self.plan.replicas {
+        let url = self.with_replicas(url);
+        let process = self.spawn(number, &url);
+        self.holders.push(Seat { number, process, url, proxies });
+    }
+
+    /// Starts a process that makes no call before [`Self::start_work`]. Returns once it is ready.
+    pub(super) fn add_idle_holder_at(&mut self, url: &str) {
+        let number = self.holders.len();
+        let url = self.with_replicas(url);
+        let process = self.spawn_idle(number, &url);
+        // A holder reads its input once it is ready, and this line is longer than a pipe holds.
+        let mut seat = Seat { number, process, url, proxies: Vec::new() };
+        seat.process.send(&format!("[]{}", " ".repeat(2 * PIPE_BYTES)));
+        self.holders.push(seat);
+    }
+
+    /// Gives the holders their work. All of them must be idle.
+    pub(super) fn start_work(&mut self) {
+        for Seat { number, process, .. } in &mut self.holders {
+            process.send(&self.plan.workload.order(*number, self.plan.limits.ttl, self.case.seed));
+        }
+    }
+
+    fn with_replicas(&self, url: &str) -> String {
+        match self.plan.replicas {
             Replicas::Counted => url.to_owned(),
             Replicas::Zero => with_setting(url, "replicas=0"),
             Replicas::All => {
                 with_setting(url, &format!("replicas={}", self.servers.replicas_of(TAG).len()))
             }
-        };
-        let process = self.spawn(number, &url);
-        self.holders.push(Seat { number, process, url, proxies });
+        }
     }
 
     pub(super) fn spawn(&self, number: usize, url: &str) -> Process {
+        let mut process = self.spawn_idle(number, url);
+        process.send(&self.plan.workload.order(number, self.plan.limits.ttl, self.case.seed));
+        process
+    }
+
+    fn spawn_idle(&self, number: usize, url: &str) -> Process {
         let is_released = self.plan.has_released_holders && number % 2 == 1;
         if is_released {
             self.recorder.record(Event::Released { client: number });
@@ -243,9 +277,7 @@ impl<'a> Run<'a> {
             counters: &self.counters,
             races: self.races.as_ref().map(TempDir::path),
         };
-        let mut process = Process::spawn(&mut holder.command().expect("the holder's program"));
-        process.send(&self.plan.workload.order(number, self.plan.limits.ttl, self.case.seed));
-        process
+        Process::spawn(&mut holder.command().expect("the holder's program"))
     }
 
     /// The primary of all locks, which share a slot.
@@ -355,7 +387,7 @@ impl<'a> Run<'a> {
     }
 
     /// The same while two servers call themselves the primary. `primary` finds the real one.
-    pub(super) fn finish_at(&mut self, primary: impl Fn() -> &'a Server) {
+    pub(super) fn finish_at<'s>(&mut self, primary: impl Fn() -> &'s Server) {
         if self.holders.is_empty() {
             return;
         }
@@ -393,6 +425,8 @@ pub(super) const fn millis(count: u64) -> Duration {
     Duration::from_millis(count)
 }
 
+/// The capacity of a pipe on Linux.
+const PIPE_BYTES: usize = 64 * 1024;
 /// The recorded end of a fault is late by up to this much.
 const STEP: Duration = Duration::from_millis(50);
 /// Enough for several split votes of the sentinels, of which each costs 20 s.

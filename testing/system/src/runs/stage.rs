@@ -22,6 +22,8 @@ pub(super) enum Stage {
     /// The same, with Redis 7.0 as the first primary.
     MixedPair,
     Sentinel,
+    /// Sentinels whose primary has only one replica.
+    SentinelPair,
     Cluster,
     /// Durable servers of all versions.
     Quorum(usize),
@@ -34,6 +36,7 @@ impl Stage {
             Self::Tls => "tls",
             Self::Pair | Self::MixedPair => "pair",
             Self::Sentinel => "sentinel",
+            Self::SentinelPair => "sentinel_pair",
             Self::Cluster => "cluster",
             Self::Quorum(_) => "quorum",
         }
@@ -61,8 +64,12 @@ impl Stage {
                 replicate(&standby, servers.primary_of(""));
                 Site { standby: Some(standby), ..Site::new(servers) }
             }
-            Self::Sentinel => {
-                let servers = of(Setup::Sentinel).args(PEER_LOGIN.split(' ')).start();
+            Self::Sentinel | Self::SentinelPair => {
+                let mut builder = of(Setup::Sentinel).args(PEER_LOGIN.split(' '));
+                if self == Self::SentinelPair {
+                    builder = builder.replicas(1);
+                }
+                let servers = builder.start();
                 sentinels(&servers).iter().for_each(|sentinel| configure(sentinel, detection));
                 Site::new(servers)
             }

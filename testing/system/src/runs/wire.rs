@@ -92,8 +92,8 @@ pub(super) fn follows(replica: &Server, port: u16) -> bool {
     info.contains(&format!("master_port:{port}\r")) && info.contains("master_link_status:up")
 }
 
-/// Clients count a replica only once it has acknowledged a write.
-fn wait_for_acknowledgements(roles: &Failover<'_>) {
+/// Waits until each replica acknowledges a write. Until then, clients wait for it only briefly.
+pub(super) fn wait_for_acknowledgements(roles: &Failover<'_>) {
     let mut primary = roles.old.raw();
     let count = roles.replicas.len();
     wait_until("all replicas acknowledge a write", || {
