@@ -219,7 +219,7 @@ impl PlainConnection {
     pub(crate) async fn ask(&mut self, command: &[&[u8]]) -> Result<Answer, NodeError> {
         let mut out = BytesMut::new();
         resp::encode(&mut out, command);
-        self.exchange(out, false).await.map(answer_of)
+        self.exchange(out).await.map(answer_of)
     }
 
     /// Sends the commands in one write, and returns the reply or the error reply to each.
@@ -227,7 +227,7 @@ impl PlainConnection {
         &mut self,
         commands: Pipeline,
     ) -> Result<Vec<Result<Answer, String>>, NodeError> {
-        let replies = self.converse(commands.out, commands.count, false).await?;
+        let replies = self.converse(commands.out, commands.count, commands.subscribes).await?;
         let read = |reply| match reply {
             Incoming::Error(error_text) => Err(error_text),
             reply => Ok(answer_of(reply)),
@@ -240,12 +240,6 @@ impl PlainConnection {
         self.server.refusal(error_text)
     }
 
-    pub(super) async fn subscribe(&mut self, channel: &[u8]) -> Result<(), NodeError> {
-        let mut out = BytesMut::new();
-        resp::encode(&mut out, &[b"SUBSCRIBE", channel]);
-        self.exchange(out, true).await.map(drop)
-    }
-
     /// Waits for a message on a subscribed channel. This is cancel-safe.
     pub(super) async fn message(&mut self) -> Result<(), NodeError> {
         if !mem::take(&mut self.has_message) {
@@ -255,23 +249,20 @@ impl PlainConnection {
     }
 
     /// Writes a command, and waits for its answer. An error reply is an error.
-    async fn exchange(
-        &mut self,
-        out: BytesMut,
-        is_answered_by_push: bool,
-    ) -> Result<Incoming, NodeError> {
-        match self.converse(out, 1, is_answered_by_push).await?.pop() {
+    async fn exchange(&mut self, out: BytesMut) -> Result<Incoming, NodeError> {
+        match self.converse(out, 1, false).await?.pop() {
             Some(Incoming::Error(error_text)) => Err(self.refusal(&error_text)),
             answer => answer.ok_or_else(|| self.server.error(NodeErrorKind::Protocol)),
         }
     }
 
-    /// Writes `count` commands, and waits for their answers.
+    /// Writes `count` commands, and waits for their answers. `subscribes` says that the first is
+    /// `SUBSCRIBE`, whose answer is a push message.
     async fn converse(
         &mut self,
         mut out: BytesMut,
         count: usize,
-        is_answered_by_push: bool,
+        subscribes: bool,
     ) -> Result<Vec<Incoming>, NodeError> {
         // After a failure, a late answer would be mistaken for the answer to the next command.
         if let Some(failure) = &self.failure {
@@ -284,6 +275,7 @@ impl PlainConnection {
             drop(poll_fn(|cx| self.socket.poll_send(cx, &mut out)).await);
             let mut answers = Vec::with_capacity(count);
             while answers.len() < count {
+                let is_answered_by_push = subscribes && answers.is_empty();
                 match self.receive().await? {
                     Incoming::Push(_) if !is_answered_by_push => self.has_message = true,
                     answer => answers.push(answer),
@@ -323,9 +315,17 @@ impl PlainConnection {
 pub(crate) struct Pipeline {
     out: BytesMut,
     count: usize,
+    subscribes: bool,
 }
 
 impl Pipeline {
+    /// Begins with a subscription, which needs RESP3.
+    pub(super) fn subscribing_to(channel: &[u8]) -> Self {
+        let mut commands = Self { subscribes: true, ..Self::default() };
+        commands.push(&[b"SUBSCRIBE", channel]);
+        commands
+    }
+
     pub(crate) fn push(&mut self, command: &[&[u8]]) {
         resp::encode(&mut self.out, command);
         self.count += 1;

@@ -15,7 +15,11 @@ use crate::{
     error::{NodeError, NodeErrorKind},
     node::{
         info_field,
-        redis::{context::NodeContext, handshake::Mode, plain_connection::PlainConnection},
+        redis::{
+            context::NodeContext,
+            handshake::Mode,
+            plain_connection::{Pipeline, PlainConnection},
+        },
     },
 };
 
@@ -78,18 +82,13 @@ impl Asker {
             Question::Hello => Reply::Hello,
             Question::Slots => Reply::Slots(read_map(plain).await?),
             Question::Standing => Reply::Standing(read_standing(plain).await?),
-            Question::Peers => Reply::Peers(read_peers(plain, self.master_name()).await?),
+            Question::Peers => {
+                let reply = plain.ask(&[b"SENTINEL", b"SENTINELS", self.master_name()]).await;
+                Reply::Peers(read_peers(reply)?)
+            }
             Question::Primary { with_peers } => {
                 let is_new_connection = std::mem::take(&mut connection.is_new);
-                if is_new_connection {
-                    subscribe_to_switches(plain).await?;
-                }
-                let report = read_primary(plain, self.master_name()).await?;
-                let mut peers = None;
-                if with_peers || is_new_connection {
-                    peers = Some(read_peers(plain, self.master_name()).await?);
-                }
-                Reply::Primary { report, peers, is_new_connection }
+                ask_for_primary(plain, self.master_name(), with_peers, is_new_connection).await?
             }
         };
         Ok((connection, reply))
@@ -218,31 +217,57 @@ async fn read_optional_text(
     }
 }
 
-/// Subscribes to a sentinel's failover announcements. Does nothing in RESP2, where a subscribed
-/// connection can ask no questions, and ignores a permanent refusal. In both cases, the periodic
-/// questions notice a failover instead.
-async fn subscribe_to_switches(plain: &mut PlainConnection) -> Result<(), NodeError> {
-    if !plain.has_resp3 {
-        return Ok(());
-    }
-    match plain.subscribe(b"+switch-master").await {
-        Err(error) if error.is_retryable() => Err(error),
-        Ok(()) | Err(_) => Ok(()),
-    }
-}
-
-async fn read_primary(
+/// Asks a sentinel in one round trip, since a new client waits only 400 ms for a distant one.
+///
+/// A new connection also subscribes to failover announcements. It does not in RESP2, where a
+/// subscribed connection can ask no questions, and it ignores a permanent refusal. In both cases,
+/// the periodic questions notice a failover instead.
+async fn ask_for_primary(
     plain: &mut PlainConnection,
     name: &[u8],
-) -> Result<PrimaryReport, NodeError> {
+    with_peers: bool,
+    is_new_connection: bool,
+) -> Result<Reply, NodeError> {
+    let subscribes = is_new_connection && plain.has_resp3;
+    let with_peers = with_peers || is_new_connection;
+    let mut commands =
+        if subscribes { Pipeline::subscribing_to(b"+switch-master") } else { Pipeline::default() };
     // Read the epoch first, so that it is never newer than the address.
-    let master = plain.ask(&[b"SENTINEL", b"MASTER", name]).await;
+    commands.push(&[b"SENTINEL", b"MASTER", name]);
+    commands.push(&[b"SENTINEL", b"GET-MASTER-ADDR-BY-NAME", name]);
+    if with_peers {
+        commands.push(&[b"SENTINEL", b"SENTINELS", name]);
+    }
+    let mut replies = plain.ask_all(commands).await?.into_iter();
+    let mut next = || match replies.next() {
+        Some(reply) => reply.map_err(|error_text| plain.refusal(&error_text)),
+        None => Err(NodeError::new(plain.name(), NodeErrorKind::Protocol)),
+    };
+    if subscribes
+        && let Err(error) = next()
+        && error.is_retryable()
+    {
+        return Err(error);
+    }
+    let master = next();
+    let address = next();
+    let report = read_primary(plain, name, master, address)?;
+    let peers = with_peers.then(|| read_peers(next())).transpose()?;
+    Ok(Reply::Primary { report, peers, is_new_connection })
+}
+
+fn read_primary(
+    plain: &PlainConnection,
+    name: &[u8],
+    master: Result<Answer, NodeError>,
+    address: Result<Answer, NodeError>,
+) -> Result<PrimaryReport, NodeError> {
     if let Err(error) = &master
         && error.is_retryable()
     {
         return Err(error.clone());
     }
-    let address = plain.ask(&[b"SENTINEL", b"GET-MASTER-ADDR-BY-NAME", name]).await?;
+    let address = address?;
     let error = |kind| NodeError::new(plain.name(), kind);
     if address == Answer::Other {
         let error_text = format!(
@@ -265,8 +290,8 @@ async fn read_primary(
     })
 }
 
-async fn read_peers(plain: &mut PlainConnection, name: &[u8]) -> Result<Peers, NodeError> {
-    match plain.ask(&[b"SENTINEL", b"SENTINELS", name]).await {
+fn read_peers(reply: Result<Answer, NodeError>) -> Result<Peers, NodeError> {
+    match reply {
         Ok(reply) => Ok(Peers::Listed(Monitored::read_all(&reply))),
         Err(error) if error.kind() == NodeErrorKind::NoPermission => Ok(Peers::Hidden),
         Err(error) => Err(error),
