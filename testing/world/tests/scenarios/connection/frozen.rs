@@ -112,7 +112,7 @@ fn a_try_is_repeated_only_once() {
         server.take_received();
         // An answer to the look ahead of the try would show that the connection was alive.
         server.intercept(|it| {
-            if it.command == "info" && it.mentions("replication") {
+            if it.command == "info" && (it.mentions("replication") || it.mentions("commandstats")) {
                 return Some(Instead::Nothing);
             }
             it.runs("acquire").then_some(Instead::HangUp)

@@ -422,10 +422,10 @@ fn an_idle_job_sends_one_request_a_minute_and_ends_with_its_client() {
     drop(server.take_received());
 
     world.advance(10 * MINUTE);
-    // Each request takes a look at the replicas along.
+    // Each request takes a look along, and a count of the replicas that have left.
     let (looks, requests): (Vec<_>, Vec<_>) =
         server.take_received().into_iter().partition(|it| it.command == "info");
-    assert_eq!((requests.len(), looks.len()), (10, 10));
+    assert_eq!((requests.len(), looks.len()), (10, 20));
 
     world.finish(alice.shutdown()).unwrap();
     world.within(ms(1), "the loop has ended", || idle.is_finished());

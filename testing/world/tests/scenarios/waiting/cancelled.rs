@@ -61,6 +61,8 @@ impl Case {
         let guard = hold(world, &alice);
         // He is greeted, and his permissions are checked. So his next reply is the first one above.
         assert!(world.finish(lock(&bob).try_acquire()).unwrap().is_none());
+        // The count that follows his greeting is answered, too.
+        world.advance(AT_ONCE);
         let route = bob.route_to(&server);
         if self.reply < RELEASE {
             route.gate_replies(self.reply, self.fate);
