@@ -128,6 +128,40 @@ async def test_a_task_that_starts_during_the_release_fails_its_hold(proxy, key, 
             await hold(client, key, work)
 
 
+@pytest.mark.parametrize("hold", [in_block, before_release])
+async def test_a_task_that_reads_first_and_starts_during_the_release_fails_its_hold(
+    aio, key, spawn, hold
+):
+    async def sell(guard):
+        await guard.data.read("GET", f"{key}:stock")
+        await guard.data.commit(adding(key, 1))
+
+    async def work(guard):
+        spawn(sell(guard))
+
+    # The refusal and the answer to the release arrive in either order.
+    for _ in range(50):
+        with pytest.raises(tenure.Refused):
+            await hold(aio, key, work)
+
+
+async def test_a_poller_whose_next_read_meets_the_release_does_not_fail_its_hold(aio, key):
+    has_read, may_go_on = asyncio.Event(), asyncio.Event()
+
+    async def poll(guard):
+        await guard.data.read("GET", f"{key}:stock")
+        has_read.set()
+        await may_go_on.wait()
+        await guard.data.read("GET", f"{key}:stock")
+
+    async with aio.lock(key).acquire() as guard:
+        poller = asyncio.create_task(poll(guard))
+        await has_read.wait()
+        may_go_on.set()
+    with pytest.raises(tenure.Refused):
+        await poller
+
+
 async def test_the_end_waits_for_the_later_commits_of_a_task(aio, server, key, url, spawn):
     async def store_all(guard):
         for order in ORDERS:

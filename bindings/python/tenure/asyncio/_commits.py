@@ -6,6 +6,7 @@ import inspect
 from collections.abc import Awaitable, Callable, Coroutine
 from types import FunctionType, MethodType
 from typing import Any, cast
+from weakref import WeakSet
 
 from ._wind_down import GuardedCall, WindDown
 
@@ -18,6 +19,10 @@ class Commits:
     def __init__(self) -> None:
         self.unawaited_fences = 0
         self._is_working = True
+        # Whether the release has begun, while tasks that the work has just created still count.
+        self._is_releasing = False
+        # The tasks that have read during the work, and so were not just created.
+        self._readers: WeakSet[asyncio.Task[Any]] = WeakSet()
         self._wind_down: WindDown | None = None
         self._running: set[GuardedCall] = set()
         # The work's commits are numbered from 1, in the order in which they were called.
@@ -26,7 +31,8 @@ class Commits:
         # The commits up to this number were called before one failed during the work. `gather`
         # raises only the first failure, which stands for those of its other commits.
         self._last_excused = 0
-        # The tasks in which a commit has failed, and the size at which that set is pruned.
+        # The tasks in which a commit or a late first read has failed, and the size at which that
+        # set is pruned.
         self._failed_tasks: set[asyncio.Task[Any]] = set()
         self._prune_at = 0
 
@@ -41,8 +47,9 @@ class Commits:
             self._close()
             return True
         # A task that the work has just created takes its first step during the release. Count its
-        # commit, so that `raise_unseen` can report the refusal.
+        # call, so that `settle_late_tasks` can report the refusal.
         if self._is_working:
+            self._is_releasing = True
             loop.call_soon(self._close)
         return False
 
@@ -71,12 +78,23 @@ class Commits:
         await self._run(self._admit_commit(), sending)
 
     async def read[T](self, reading: Awaitable[T]) -> T:
-        """Awaits a read, which may lead to a commit. Its failure is left to its caller."""
+        """Awaits a read, which may lead to a commit.
+
+        Its failure is left to its caller, unless that is a task which starts during the release.
+        """
         if not self._admits(is_commit=False):
             return await reading
+        task = asyncio.current_task()
+        has_started_late = self._is_releasing and task not in self._readers
+        if task:
+            self._readers.add(task)
         call = self._begin(is_commit=False)
         try:
             return await reading
+        except Exception:
+            if has_started_late:
+                self._note_failed_task()
+            raise
         finally:
             self._end(call)
 
@@ -150,7 +168,7 @@ class Commits:
             wind_down = self._wind_down = WindDown(self._running.copy())
         try:
             await wind_down.wait()
-            self.raise_unseen()
+            self._raise_unseen()
             if wind_down.error is not None:
                 raise wind_down.error
             if wind_down.has_cut_off_commit:
@@ -169,8 +187,20 @@ class Commits:
             self._running.clear()
             self.forget()
 
-    def raise_unseen(self) -> None:
-        """Raises the error of a task whose commit has failed, if nobody has retrieved it."""
+    async def settle_late_tasks(self) -> None:
+        """Raises the unseen refusal of a task that has started during the release."""
+        if not self._is_releasing:
+            return
+        # A quick release does not yield, so such a task may not have started yet.
+        if self._is_working:
+            await asyncio.sleep(0)
+        # The refusal may arrive after the answer to the release.
+        if self._running:
+            await WindDown(self._running.copy()).wait()
+        self._raise_unseen()
+
+    def _raise_unseen(self) -> None:
+        """Raises the error of a task whose call has failed, if nobody has retrieved it."""
         tasks, self._failed_tasks = self._failed_tasks, set()
         errors = [task.exception() for task in tasks if _has_unseen_error(task)]
         if errors and errors[0]:

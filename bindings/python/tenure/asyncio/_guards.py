@@ -30,7 +30,8 @@ class Data:
     for the commits that are running, and raises the error of one that fails. For up to 5 s, it also
     waits for running reads, and for each call that directly follows an awaited one. It raises
     `RuntimeError` if it must then cut off such a chain that commits. It does not wait for any other
-    later call, such as a timer's, or that of a task which has not started.
+    later call, such as a timer's. A task that the work creates in its last step may start too late;
+    if its first call is refused, the hold raises that error.
     """
 
     __module__ = "tenure.asyncio"
@@ -283,8 +284,7 @@ class _Block(_base.Hold, _native.AsyncBlock):
             return
         await self._await_commits()
         await self._end_hold(error)
-        # A task that the block has just created may have begun its commit during the release.
-        self._commits.raise_unseen()
+        await self._commits.settle_late_tasks()
 
     async def _await_commits(self) -> None:
         """Waits for the work's calls. If a commit fails, ends the hold, and raises its error."""
@@ -333,7 +333,7 @@ class _Releasable(_Block):
         await self._await_commits()
         if call := self._held.release() or self._held.await_release():
             await wait(call)
-        self._commits.raise_unseen()
+        await self._commits.settle_late_tasks()
 
 
 class Guard(_Releasable, _base.LockHold):

@@ -100,7 +100,7 @@ impl Bench {
             }
             ["look"] => self.take(&["look", "0"]),
             ["look", age] => {
-                self.record(&self.look(Scope::Replication, self.now.before(span(age))))
+                self.record(&self.look(Scope::Replication, self.now.before(span(age))));
             }
             ["look-after", ms] => {
                 self.take(&["pass", ms]);
