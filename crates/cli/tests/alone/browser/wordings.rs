@@ -84,9 +84,10 @@ impl Sources {
 const UNSEEN: [&str; 4] = ["tests.rs", "tests", "node/faulty.rs", "node/redis/data"];
 
 /// The functions that have the usual words for each kind of failure.
-const TABLES: [(&str, &str); 5] = [
+const TABLES: [(&str, &str); 6] = [
     ("error/node.rs", "fn what"),
     ("error/hint.rs", "fn hint"),
+    ("primary/messages.rs", "fn cause"),
     ("socket/tls_cause.rs", "fn what"),
     ("socket/tls_cause.rs", "fn hint"),
     ("src/report.rs", "fn lost"),

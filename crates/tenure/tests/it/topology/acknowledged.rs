@@ -92,9 +92,13 @@ fn by_default_the_end_of_a_replica_fails_no_call() {
     lock.acquire_within(LIMIT).unwrap().release().unwrap();
     drop(replica);
     let guard = lock.try_acquire().unwrap().unwrap();
-    let before = waits(&primary);
-    guard.data().commit([cmd("INCR", "{k}:sold")]).unwrap();
-    assert_eq!(waits(&primary), before);
+    // A replica is expected back for as long as the primary keeps its backlog.
+    assert!(primary.cmd(&["CONFIG", "SET", "repl-backlog-ttl", "1"]).is_ok());
+    eventually(LIMIT, "a commit needs no WAIT", || {
+        let before = waits(&primary);
+        guard.data().commit([cmd("INCR", "{k}:sold")]).unwrap();
+        waits(&primary) == before
+    });
 }
 
 #[test]

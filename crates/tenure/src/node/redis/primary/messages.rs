@@ -9,10 +9,8 @@ use crate::{
 };
 
 pub(super) fn unconfirmed(server: &Server) -> NodeError {
-    const ADVICE: &str = "a failover may be under way, so try again; if this lasts, check the \
-                          replicas and any sentinels, or set ?replicas=N";
     let error = server.error(NodeErrorKind::NotAcknowledged);
-    error.reworded(None, ADVICE).remedied_by(Remedy::AwaitReplicas)
+    error.reworded(None, UNCONFIRMED_ADVICE).remedied_by(Remedy::AwaitReplicas)
 }
 
 pub(super) fn replaced(server: &Server) -> NodeError {
@@ -51,6 +49,9 @@ pub(super) fn warn_of_replicas(server: &Server, warning: &Warning) {
     }
 }
 
+const UNCONFIRMED_ADVICE: &str = "a failover may be under way, so try again; if this lasts, check \
+                                  the replicas and any sentinels, or set ?replicas=N";
+
 const GAVE_UP: &str = "a failover to it can lose locks and commits, so check that replica";
 const STALLED: &str = "no lock is granted or renewed until one answers, a failover ends, or they \
                        are given up; check the replicas and any sentinels";
@@ -68,11 +69,8 @@ pub(super) fn evicting(server: &Server, pressure: Pressure) -> NodeError {
 }
 
 pub(super) fn evicted_record(server: &Server, policy: &str) -> NodeError {
-    const ADVICE: &str = "force the job if it has not run; for later runs, set maxmemory-policy \
-                          to noeviction, use another server, or take the risk with \
-                          ?eviction=accept";
     let error = server.error(NodeErrorKind::OutOfMemory);
-    let error = error.reworded(Some("has evicted keys, perhaps the job's record"), ADVICE);
+    let error = error.reworded(Some("has evicted keys, perhaps the job's record"), JOB_ADVICE);
     let cause = format!("its maxmemory-policy is {policy}");
     error.with_source(cause).remedied_by(Remedy::ChangeSetting)
 }
@@ -99,3 +97,6 @@ const fn cause(pressure: Pressure) -> &'static str {
 const EVICTS: &str = "is out of memory and evicts keys, so it could grant a lock that is held";
 const LOCK_ADVICE: &str = "set its maxmemory-policy to noeviction, use another server, or take \
                            the risk with ?eviction=accept";
+const JOB_ADVICE: &str = "force the job if it has not run; for later runs, set maxmemory-policy \
+                          to noeviction, use another server, or take the risk with \
+                          ?eviction=accept";
