@@ -115,7 +115,9 @@ export class Commits {
 
   /** Registers a call that begins now, unless it is no part of the work. */
   #admit(kind: GuardedCall["kind"]): GuardedCall | undefined {
-    const call = this.#isWorking ? { kind, hasLateCommit: false } : this.#windDown?.admit(kind);
+    const call = this.#isWorking
+      ? { kind, hasCommit: kind === "commit" }
+      : this.#windDown?.admit(kind);
     if (call) {
       this.#haveOverlapped ||= this.#running.size > 0;
       this.#running.add(call);

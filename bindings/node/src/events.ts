@@ -70,7 +70,7 @@ const WARNINGS = new Map([
  * new locks are refused, or why a job's loop got no run. The engine limits their rate.
  */
 const REPEATED_WARNINGS = new Map([
-  ["tenure.node.evicting", "TENURE_SERVER_EVICTS"],
+  ["new locks are refused", "TENURE_SERVER_EVICTS"],
   ["a scheduled time had no run: the job's lock was held, or not confirmed", "TENURE_JOB_MISSED"],
   ["a scheduled time passed without a run on this instance", "TENURE_JOB_MISSED"],
   ["the job's last attempt did not finish, and no retry is left", "TENURE_JOB_UNFINISHED"],

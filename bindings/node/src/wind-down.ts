@@ -14,12 +14,12 @@ const PATIENCE_MS = 5_000;
 /** A read or commit that counts as a part of the work. */
 export interface GuardedCall {
   readonly kind: "read" | "commit";
-  /** Whether the call's chain, up to this call, has begun a commit after the end of the work. */
-  readonly hasLateCommit: boolean;
+  /** Whether the call's chain, up to this call, has a commit that ran after the end of the work. */
+  readonly hasCommit: boolean;
 }
 
 /** The end of the work begins chains as a returning read does. */
-const END_OF_WORK: GuardedCall = { kind: "read", hasLateCommit: false };
+const END_OF_WORK: GuardedCall = { kind: "read", hasCommit: false };
 
 /**
  * The wait between the end of the work and the release. It covers the calls that are running, and
@@ -61,9 +61,9 @@ export class WindDown {
     if (!this.#returning) {
       return undefined;
     }
-    const call = { kind, hasLateCommit: kind === "commit" || this.#returning.hasLateCommit };
+    const call = { kind, hasCommit: kind === "commit" || this.#returning.hasCommit };
     if (this.#isOverdue()) {
-      this.#hasCutOffCommit ||= call.hasLateCommit;
+      this.#hasCutOffCommit ||= call.hasCommit;
       return undefined;
     }
     this.#calls[kind].add(call);
@@ -98,7 +98,7 @@ export class WindDown {
       return;
     }
     clearTimeout(this.#timer);
-    this.#hasCutOffCommit ||= reads.values().some((read) => read.hasLateCommit);
+    this.#hasCutOffCommit ||= reads.values().some((read) => read.hasCommit);
     reads.clear();
     this.#end.resolve(!this.#hasCutOffCommit);
   }

@@ -208,6 +208,26 @@ test("a loop that only reads is cut off without an error, even beside a sale", a
   await polling;
 });
 
+test("a chain whose first commit outlives the work fails its hold when it is cut off", async (t) => {
+  const clock = stopClock(t);
+  const key = uniqueKey();
+  async function scan({ data }) {
+    await data.commit([["SADD", `${key}:orders`, 1]]);
+    for (;;) {
+      await data.read("GET", `${key}:page`);
+    }
+  }
+  let scanning;
+  const running = HOLDS.run(connect(t), key, (guard) => {
+    scanning = assert.rejects(scan(guard), { code: "lost" });
+  });
+  const failing = assert.rejects(running, { code: "invalid" });
+  await until(() => server.scard(`${key}:orders`));
+  await clock.fireTimer();
+  await failing;
+  await scanning;
+});
+
 for (const hasCommitted of [false, true]) {
   test(`a stalled read is cut off at the limit, after a commit: ${hasCommitted}`, async (t) => {
     const clock = stopClock(t);

@@ -199,6 +199,23 @@ async def test_a_loop_that_commits_forever_fails_its_hold_at_the_limit(
     assert server.is_clean(key)
 
 
+async def test_a_chain_whose_first_commit_outlives_the_work_fails_its_hold(aio, key, pass_limit):
+    async def scan(guard):
+        with contextlib.suppress(tenure.Lost):
+            await guard.data.commit([("SET", f"{key}:state", "started")])
+            await guard.data.read("GET", f"{key}:page")
+            pass_limit()
+            while True:
+                await guard.data.read("GET", f"{key}:page")
+
+    with pytest.raises(RuntimeError, match="keep coming"):
+        async with aio.lock(key).acquire() as guard:
+            scanning = asyncio.create_task(scan(guard))
+            while not guard._commits._running:
+                await asyncio.sleep(0)
+    await scanning
+
+
 async def test_a_loop_that_only_reads_is_cut_off_without_an_error(aio, key, pass_limit):
     async def poll(guard):
         for _ in range(3):

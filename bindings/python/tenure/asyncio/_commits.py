@@ -84,11 +84,10 @@ class Commits:
         """
         if not self._admits(is_commit=False):
             return await reading
-        task = asyncio.current_task()
-        has_started_late = self._is_releasing and task not in self._readers
-        if task:
-            self._readers.add(task)
         call = self._begin(is_commit=False)
+        has_started_late = self._is_releasing and call.task not in self._readers
+        if call.task:
+            self._readers.add(call.task)
         try:
             return await reading
         except Exception:

@@ -18,11 +18,12 @@ _ITERATIONS = 5
 class GuardedCall:
     """A running read or commit that counts as a part of the work."""
 
-    __slots__ = ("is_commit", "loop", "wind_down")
+    __slots__ = ("is_commit", "loop", "task", "wind_down")
 
     def __init__(self, *, is_commit: bool) -> None:
         self.is_commit = is_commit
         self.loop = asyncio.get_running_loop()
+        self.task = asyncio.current_task(self.loop)
         self.wind_down: WindDown | None = None
 
 
@@ -49,6 +50,8 @@ class WindDown:
         self._timer = self.loop.call_later(_PATIENCE, self._expire)
         self._has_expired = False
         self._has_late_commit = False
+        # The tasks whose commit was running at the end of the work.
+        self._committers: set[asyncio.Task[object] | None] = set()
         # Whether a call has begun outside any turn, as only a timer's or an event's does.
         self._has_seen_timer = False
         # Counts down two turns from the last return: one in which a chain may go on, and one in
@@ -58,6 +61,8 @@ class WindDown:
         self._resumed: set[asyncio.Task[object] | None] = set()
         for call in running:
             self.add(call)
+            if call.is_commit:
+                self._committers.add(call.task)
         # The end of the work begins chains as a returning call does.
         self._begin_turn()
 
@@ -75,9 +80,14 @@ class WindDown:
             return True
         # While a long backlog of a timer's commits returns, that timer will hit one of their turns.
         # This must not fail the hold.
-        is_of_chain = not self._has_seen_timer or asyncio.current_task() in self._resumed
-        self.has_cut_off_commit |= is_of_chain and (is_commit or self._has_late_commit)
+        task = asyncio.current_task()
+        is_of_chain = not self._has_seen_timer or task in self._resumed
+        self.has_cut_off_commit |= is_of_chain and (is_commit or self._has_committed(task))
         return False
+
+    def _has_committed(self, task: asyncio.Task[object] | None) -> bool:
+        """Whether this task's chain may have a commit that ran after the end of the work."""
+        return self._has_late_commit or task in self._committers
 
     def add(self, call: GuardedCall) -> None:
         # Another loop may have stopped, and its calls would then never end.
@@ -117,5 +127,5 @@ class WindDown:
         if self._commits or (self._reads and not self._is_overdue()):
             return
         self._timer.cancel()
-        self.has_cut_off_commit |= bool(self._reads) and self._has_late_commit
+        self.has_cut_off_commit |= any(self._has_committed(read.task) for read in self._reads)
         self._end.set_result(None)
