@@ -171,9 +171,20 @@ impl LeaseState {
     /// after half of the remaining time if that is less. Without a minimum pause, renewals that
     /// fail at once would follow each other ever faster towards the end of the lease.
     pub fn handle_unknown(&mut self, now: Timestamp, random: u64) {
+        self.repeat_renewal(now, Duration::MAX, random);
+    }
+
+    /// Records a renewal that the counted replicas have not confirmed. It is repeated soon, since a
+    /// client gives up only a replica that keeps failing.
+    pub fn handle_unconfirmed(&mut self, now: Timestamp, random: u64) {
+        self.repeat_renewal(now, UNCONFIRMED_PAUSE, random);
+    }
+
+    fn repeat_renewal(&mut self, now: Timestamp, longest_pause: Duration, random: u64) {
         self.in_flight = false;
         let left = self.lost_at().since(now);
-        let pause = (self.settings.ttl.validity() / 12).min(left / 2).max(Duration::from_millis(1));
+        let pause = (self.settings.ttl.validity() / 12).min(left / 2);
+        let pause = pause.clamp(Duration::from_millis(1), longest_pause);
         self.renew_at = now + jittered(pause, random);
         self.handle_time(now);
         self.failing = true;
@@ -259,6 +270,9 @@ impl LeaseState {
         self.deadline.before(loss_margin(self.settings.ttl))
     }
 }
+
+/// The longest pause after a renewal that replicas have not confirmed.
+const UNCONFIRMED_PAUSE: Duration = Duration::from_millis(250);
 
 #[cfg(test)]
 mod tests;

@@ -23,7 +23,7 @@ use crate::{
     engine::{
         due_times::DueTimes, local_queue::ServedWait, request::AcquireRequest, status::EngineStatus,
     },
-    error::NodeError,
+    error::{NodeError, Remedy},
     event::{self, Class},
     platform::random,
 };
@@ -426,6 +426,9 @@ impl<D: LeaseDetails> Leases<D> {
                     }
                     (Verdict::Indeterminate(errors), Purpose::Renewal) => {
                         cell.renewal_ended(sent, Some(errors.clone()));
+                        if errors.first().remedy() == Remedy::AwaitReplicas {
+                            return lease.handle_unconfirmed(now, random::jitter());
+                        }
                         return lease.handle_unknown(now, random::jitter());
                     }
                     (Verdict::Indeterminate(_), _) | (_, Purpose::Check) => return,

@@ -4,7 +4,11 @@ use tenure::{RedisCall, data::cmd};
 use tenure_world::{Client, World};
 
 use super::{GAVE_UP, LOG, MOMENT, Pair, STALL, append, counting, timed, warnings};
-use crate::{LONG, lease::hold, ms, secs};
+use crate::{
+    LONG,
+    lease::{hold, loss_of},
+    ms, secs,
+};
 
 fn sell(world: &World, client: &Client, item: &str) {
     let guard = hold(world, &client.lock("k"));
@@ -202,4 +206,21 @@ fn a_commit_over_the_users_connection_is_not_confirmed_after_a_lagging_replica_w
     let error = world.finish(call.committed(reply.text().unwrap().as_bytes())).unwrap_err();
 
     assert!(error.to_string().contains("may have been applied"), "{error}");
+}
+
+/// A client forgets the failures of a replica after 3 s, so renewals must be repeated sooner.
+#[test]
+fn a_lease_of_any_length_outlasts_a_replica_that_is_stopped() {
+    for ttl in [10, 30, 50, 60, 90, 600].map(secs) {
+        let world = World::new();
+        let pair = Pair::at_one_address(&world);
+        let alice = counting(&world, "alice", &pair.url);
+        let guard = hold(&world, &alice.lock("k").ttl(ttl));
+        pair.replica.kill();
+
+        world.advance(ttl / 3 + STALL);
+
+        assert_eq!(warnings(&world, GAVE_UP).len(), 1, "{ttl:?}");
+        world.throughout(ttl, "she holds the lock", || loss_of(&guard).is_none());
+    }
 }
