@@ -134,6 +134,9 @@ pub(crate) trait Link: fmt::Debug {
         None
     }
 
+    /// Records that a grant was missing when its replicas were to confirm it.
+    fn record_missing_grant(&self) {}
+
     /// What the client knows about the replicas that confirm its writes.
     fn confirmers(&self) -> Confirmers {
         Confirmers::default()

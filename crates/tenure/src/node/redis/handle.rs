@@ -316,6 +316,10 @@ impl node::Link for LinkHandle {
         self.primary.is_counted().then(|| self.primary.unconfirmed())
     }
 
+    fn record_missing_grant(&self) {
+        self.primary.record_missing_grant();
+    }
+
     fn confirmers(&self) -> Confirmers {
         self.primary.confirmers(clock::now())
     }

@@ -76,3 +76,19 @@ fn without_replicas_a_sale_takes_no_further_round_trip() {
 
     assert_eq!((world.now() - began).as_millis() / 50, 3);
 }
+
+/// No run ID shows that only one of the client's two links has followed the address.
+#[test]
+fn grants_move_with_the_address_although_the_former_primary_keeps_running() {
+    let world = World::new();
+    let pair = Pair::at_one_address(&world);
+    pair.replica.deny("info");
+    let alice = blind(&world, &pair);
+    pair.replica.promote();
+    pair.replica.take_address_of(&pair.primary);
+
+    let (guard, took) = timed(&world, alice.lock("k").try_acquire());
+
+    assert_eq!(pair.replica.holders("k"), [guard.unwrap().unwrap().token().as_str()]);
+    assert!(took < STALL, "{took:?}");
+}

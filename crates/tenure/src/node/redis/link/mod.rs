@@ -91,6 +91,11 @@ impl Link {
         session.is_some_and(|it| it.greeting.server_info().id() == Some(instance))
     }
 
+    /// Whether there is a connection, and its server has shown no id.
+    pub(super) fn is_at_unknown_instance(&self) -> bool {
+        self.session.as_ref().is_some_and(|it| it.greeting.server_info().id().is_none())
+    }
+
     pub(super) fn handle(&mut self, command: LinkCommand) {
         let state = &mut self.state;
         match command {
@@ -240,8 +245,7 @@ impl Link {
 
     /// Whether the connection is blocked by a `WAIT`.
     pub(super) fn awaits_replicas(&self) -> bool {
-        let next = self.session.as_ref().and_then(|session| session.in_flight.iter().next());
-        matches!(next, Some(Expected::Acknowledgement))
+        self.session.as_ref().is_some_and(Session::is_blocked)
     }
 
     pub(super) fn is_retired(&self) -> bool {
@@ -392,6 +396,16 @@ impl Session {
         }
     }
 
+    /// Whether a `WAIT` holds back the next reply.
+    fn is_blocked(&self) -> bool {
+        let is_wait = |it: &Expected| matches!(it, Expected::Acknowledgement);
+        let mut expected = self.in_flight.iter();
+        if self.replication.is_waiting() && self.greeting.server_info().holds_replies_for_wait() {
+            return expected.any(is_wait);
+        }
+        expected.next().is_some_and(is_wait)
+    }
+
     /// Whether the server still executes all releases if the connection is closed now.
     fn may_be_closed(&self) -> bool {
         self.out.is_empty() && self.is_flushed && self.in_flight.may_be_closed()
@@ -465,8 +479,7 @@ impl<'a> OpenLink<'a> {
 
     /// Whether the server should reply soon. It need not while `WAIT` blocks the connection.
     pub(super) fn is_reply_due(&self) -> bool {
-        let next = self.session.in_flight.iter().next();
-        next.is_some_and(|next| !matches!(next, Expected::Acknowledgement))
+        !self.session.in_flight.is_empty() && !self.session.is_blocked()
     }
 
     /// Whether notifications arrive on this connection, and not on a second one.

@@ -43,6 +43,11 @@ impl Replication {
         self.demotion.as_ref()
     }
 
+    /// Whether a batch has yet to be judged by its `WAIT`.
+    pub(super) fn is_waiting(&self) -> bool {
+        self.unacknowledged.is_waiting()
+    }
+
     pub(super) const fn is_reopening(&self) -> bool {
         self.is_reopening
     }

@@ -412,3 +412,18 @@ fn a_refused_batch_is_taken_apart_only_if_the_error_may_concern_some_of_its_lock
         assert_eq!(wire.outcomes(), outcomes);
     }
 }
+
+#[test]
+fn kvrocks_owes_no_reply_to_the_writes_before_a_wait() {
+    for (info, is_due) in [("run_id:one", true), ("kvrocks_version:2.14.0", false)] {
+        let mut wire = Wire::to("redis://server");
+        wire.link.state.purpose.is_acknowledged = true;
+        wire.sent();
+        wire.receive(&format!("{}+{info}\r\n+memory\r\n", hello("master"))).unwrap();
+
+        wire.request(renew("a"));
+
+        assert!(wire.sent().iter().any(|command| command.starts_with("WAIT")));
+        assert_eq!(wire.link.open(wire.now).unwrap().is_reply_due(), is_due, "{info}");
+    }
+}

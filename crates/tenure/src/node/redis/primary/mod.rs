@@ -36,6 +36,9 @@ pub(super) trait Surroundings {
 
     /// Begins to find out where the primary's single address leads now.
     fn check_address(&self);
+
+    /// Makes sure that both links lead to the same server behind the primary's single address.
+    fn reunite_links(&self);
 }
 
 pub(super) struct KnownPrimary {
@@ -131,6 +134,13 @@ impl KnownPrimary {
     /// The error for a write that the counted replicas have not confirmed in time.
     pub(super) fn unconfirmed(&self) -> NodeError {
         messages::unconfirmed(&self.server)
+    }
+
+    /// Records that one link has not found a grant of the other, so they may be at two servers.
+    pub(super) fn record_missing_grant(&self) {
+        if self.is_at_single_address() {
+            self.surroundings.reunite_links();
+        }
     }
 
     pub(super) fn take_due_look(&self, now: Timestamp, reads_job: bool) -> Option<DueLook> {

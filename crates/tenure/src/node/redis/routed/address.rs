@@ -8,7 +8,10 @@ use super::RedisNode;
 use crate::{
     clock,
     node::redis::{
-        handle::LinkHandle, link::LinkCommand, plain_connection::PlainConnection, primary::look,
+        handle::LinkHandle,
+        link::{Link, LinkCommand},
+        plain_connection::PlainConnection,
+        primary::look,
     },
 };
 
@@ -38,6 +41,17 @@ impl RedisNode {
     pub(super) fn follow(&self, link: &LinkHandle, instance: Arc<str>) {
         if let Some(other) = self.links.beside(link.id) {
             other.command(LinkCommand::Follow(instance));
+        }
+    }
+
+    /// Replaces the connections of both links, if their server hides its id. Otherwise they follow
+    /// each other.
+    pub(super) fn reunite(&self, link: &LinkHandle) {
+        if let Some(other) = self.links.beside(link.id)
+            && link.read(Link::is_at_unknown_instance)
+        {
+            self.leave(link, None);
+            self.leave(&other, None);
         }
     }
 

@@ -63,4 +63,12 @@ impl Surroundings for NodeSurroundings {
             task::spawn(node.check_address(link));
         }
     }
+
+    fn reunite_links(&self) {
+        if let Some(node) = self.node.upgrade()
+            && let Some(link) = node.links.by_id(self.link)
+        {
+            node.reunite(&link);
+        }
+    }
 }
