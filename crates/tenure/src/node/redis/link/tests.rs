@@ -44,6 +44,8 @@ impl Surroundings for Alone {
     fn report_replica(&self) {}
 
     fn check_address(&self) {}
+
+    fn reunite_links(&self) {}
 }
 
 impl Wire {
