@@ -115,3 +115,6 @@ var errClientClosed = errors.New("the client was closed")
 
 // lastReleases is the part of Close's 2 s in which it no longer waits for work, so that the last releases are answered.
 const lastReleases = 250 * time.Millisecond
+
+// Close leaves part of its time for running work.
+const _ = uint64(maxLimit - lastReleases - 1)

@@ -414,3 +414,6 @@ const (
 	// minDataLimit is a guarded call's shortest time limit: connecting may take seconds, whatever the TTL.
 	minDataLimit = 5 * time.Second
 )
+
+// A guarded call has time for three tries.
+const _ = uint64(minDataLimit - 3*transport.FirstDataTimeout)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"example.com/tenure/internal/clock"
+	"example.com/tenure/internal/primary"
 )
 
 // watcher is a guard as its transport sees it. It keeps CheckLease out of the API.
@@ -43,3 +44,6 @@ const (
 	// minWatchedTTL has renewals that are a third of a second apart.
 	minWatchedTTL = time.Second
 )
+
+// A restart's grace lasts at least twice as long as a holder needs to begin its watch, or to repeat a renewal.
+const _ = uint64(primary.RestartGrace - 2*max(watchAfter, maxRenewalPause))

@@ -11,6 +11,8 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"example.com/tenure/internal/eviction"
+	"example.com/tenure/internal/replicas"
 	"example.com/tenure/internal/wire"
 )
 
@@ -207,4 +209,11 @@ const (
 	maxSpan = 3650 * 24 * time.Hour
 
 	maxKeyBytes = 64 * 1024
+)
+
+const (
+	// A holder with a default TTL notices that its key was evicted while new locks are still refused.
+	_ = uint64(eviction.RiseLasts - max(defaultTTL, defaultMaxTTL) - 1)
+	// A lease with the default TTL, which is renewed after a third of it, survives the wait for a dead replica.
+	_ = uint64(defaultTTL*2/3 - replicas.Patience - 1)
 )

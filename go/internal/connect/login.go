@@ -125,16 +125,16 @@ func (l *Link) watchProvider() {
 	if !hasProvider(&l.endpoint.options) || l.connector.hasWorked.Load() {
 		return
 	}
-	time.AfterFunc(slowProvider, func() {
+	time.AfterFunc(SlowProvider, func() {
 		if l.stage.Load() == gettingCredentials && !l.hasFailed.Load() {
 			l.connector.wasDeferred.Store(true)
 		}
 	})
 }
 
-// slowProvider is the time after which a credentials provider counts as slow. It is less than the time limit of any
+// SlowProvider is the time after which a credentials provider counts as slow. It is less than the time limit of any
 // attempt.
-const slowProvider = 250 * time.Millisecond
+const SlowProvider = 250 * time.Millisecond
 
 // witness is a hook that sees how far go-redis gets with the login, since its errors do not tell.
 type witness struct{ link *Link }

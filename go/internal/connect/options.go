@@ -88,3 +88,6 @@ func forSentinels(options redis.Options, given *redis.UniversalOptions) redis.Op
 	options.AuthEmptyPassword = given.SentinelAuthEmptyPassword
 	return options
 }
+
+// The second IP address of a host name is tried within a dial.
+const _ = uint64(dialTimeout - headStart - 1)

@@ -28,6 +28,7 @@ import (
 	"github.com/redis/go-redis/v9/logging"
 
 	"example.com/tenure"
+	"example.com/tenure/internal/invariant"
 	"example.com/tenure/internal/testserver"
 )
 
@@ -35,6 +36,8 @@ const password = "swordfish"
 
 // testTimeout only keeps a failing test from hanging.
 const testTimeout = 30 * time.Second
+
+func init() { invariant.IsChecked = true }
 
 func TestMain(m *testing.M) {
 	testserver.RequireProgram()

@@ -188,7 +188,7 @@ func (l *Link) AwaitProvider() {
 	}
 	select {
 	case <-l.stream.pending.Idle():
-	case <-time.After(unsubscribeTimeout):
+	case <-time.After(UnsubscribeTimeout):
 	}
 }
 
@@ -197,6 +197,6 @@ const (
 	refusalPause = 100 * time.Millisecond
 	// subscribePause is how long a link waits before it asks a failed provider again.
 	subscribePause = 250 * time.Millisecond
-	// unsubscribeTimeout is as long as the other waits of a client's Close.
-	unsubscribeTimeout = 2 * time.Second
+	// UnsubscribeTimeout is as long as the other waits of a client's Close.
+	UnsubscribeTimeout = 2 * time.Second
 )

@@ -9,7 +9,10 @@ import (
 	"time"
 
 	"example.com/tenure/internal/clock"
+	"example.com/tenure/internal/invariant"
 )
+
+func init() { invariant.IsChecked = true }
 
 // testing/eviction/README.md describes the cases.
 func TestTheCasesThatRustRunsToo(t *testing.T) {

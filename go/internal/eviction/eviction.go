@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"example.com/tenure/internal/clock"
+	"example.com/tenure/internal/invariant"
 	"example.com/tenure/internal/wire"
 )
 
@@ -54,6 +55,9 @@ func (s State) IsLookDue(now clock.Instant, readsJob bool) bool {
 
 // RecordLook records a look. The reply is nil if the server hides INFO.
 func (s *State) RecordLook(now clock.Instant, reply any) {
+	if invariant.IsChecked {
+		defer s.checkLook(*s, now)
+	}
 	limit, hasLimit := number(reply, "maxmemory")
 	policy := wire.InfoField(reply, "maxmemory_policy")
 	// Without a limit of memory, no policy evicts anything.
@@ -75,7 +79,7 @@ func (s *State) RecordLook(now clock.Instant, reply any) {
 	}
 	count, hasCount := number(reply, "evicted_keys")
 	if s.hasRisenTo(count, now) {
-		s.riseEnds = now.Add(riseLasts)
+		s.riseEnds = now.Add(RiseLasts)
 	}
 	s.hasCount = hasCount
 	s.count = count
@@ -97,11 +101,16 @@ func number(reply any, name string) (uint64, bool) {
 // After a longer gap between two looks, the eviction may be hours old, and the client knows no more than a new one
 // would.
 func (s State) hasRisenTo(count uint64, now clock.Instant) bool {
-	return s.hasCount && count > 0 && count != s.count && now <= s.countedAt.Add(riseLasts)
+	return s.hasCount && count > 0 && count != s.count && now <= s.countedAt.Add(RiseLasts)
 }
 
 // RecordFailedLook records that a look has met a transient error, such as BUSY. The last look stays in force.
-func (s *State) RecordFailedLook(now clock.Instant) { s.nextLook = now.Add(retryPause) }
+func (s *State) RecordFailedLook(now clock.Instant) {
+	if invariant.IsChecked {
+		defer s.checkFailedLook(*s, now)
+	}
+	s.nextLook = now.Add(retryPause)
+}
 
 // HasEvicted reports whether the server has evicted keys, so that a job's missing record proves nothing.
 func (s State) HasEvicted() bool { return s.mayEvict && s.count > 0 }
@@ -131,9 +140,16 @@ const (
 	lookInterval = 10 * time.Second
 	// retryPause is the pause after a look that has failed, as in Rust.
 	retryPause = 250 * time.Millisecond
-	// riseLasts is how long a rise of the count refuses locks. It exceeds the default TTLs, so a holder whose key was
+	// RiseLasts is how long a rise of the count refuses locks. It exceeds the default TTLs, so a holder whose key was
 	// evicted has noticed by then.
-	riseLasts = time.Minute
+	RiseLasts = time.Minute
 	// onTime is how far from its scheduled time a start is on time: the resolution of cron.
 	onTime = time.Minute
+)
+
+const (
+	// A count at the next routine look is recent enough to show a rise.
+	_ = uint64(RiseLasts - lookInterval - 1)
+	// A failed look is repeated sooner than a routine one.
+	_ = uint64(lookInterval - retryPause - 1)
 )

@@ -3,6 +3,8 @@ package flow
 import (
 	"context"
 	"sync"
+
+	"example.com/tenure/internal/invariant"
 )
 
 // PendingReleases tracks the releases and undos whose first request has not ended. They use other connections than
@@ -37,6 +39,9 @@ func (p *PendingReleases) Keys() int {
 func (p *PendingReleases) Begin(key string) *PendingRelease {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if invariant.IsChecked {
+		defer p.checkState(key)
+	}
 	p.begun++
 	r := &PendingRelease{key: key, number: p.begun}
 	p.byKey[key] = append(p.byKey[key], r)
@@ -46,6 +51,9 @@ func (p *PendingReleases) Begin(key string) *PendingRelease {
 func (p *PendingReleases) End(r *PendingRelease) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if invariant.IsChecked {
+		defer p.checkState(r.key)
+	}
 	r.hasEnded = true
 	if r.done != nil {
 		close(r.done)

@@ -1,6 +1,12 @@
 package flow
 
-import "testing"
+import (
+	"testing"
+
+	"example.com/tenure/internal/invariant"
+)
+
+func init() { invariant.IsChecked = true }
 
 func TestATryAwaitsTheOldestReleaseThatHasNotEnded(t *testing.T) {
 	pending := PendingReleases{byKey: map[string][]*PendingRelease{}}

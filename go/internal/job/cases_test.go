@@ -12,8 +12,11 @@ import (
 	"time"
 
 	"example.com/tenure/internal/calendar"
+	"example.com/tenure/internal/invariant"
 	"example.com/tenure/internal/wire"
 )
+
+func init() { invariant.IsChecked = true }
 
 func TestCalendarCases(t *testing.T) {
 	b := &bench{T: t}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"example.com/tenure/internal/calendar"
+	"example.com/tenure/internal/invariant"
 	"example.com/tenure/internal/wire"
 )
 
@@ -41,11 +42,14 @@ func (o OtherSchedule) Error() string { return string(o) }
 // be nil, has settled the call's period, and otherwise may fail with [OtherSchedule].
 //
 // The decision is final only under the lock, since another client may run the job after the record was read.
-func (r Rules) DueRun(last *wire.Record, called, now time.Time) (*Due, error) {
+func (r Rules) DueRun(last *wire.Record, called, now time.Time) (due *Due, _ error) {
+	if invariant.IsChecked {
+		defer func() { r.checkDue(last, due) }()
+	}
 	if last != nil && last.Schedule != nil && r.Calendar != nil && !means(r.Calendar, last.Schedule) {
 		return r.dueAfterOther(last, called, now)
 	}
-	due := r.dueBy(r.Periods, last, called, now)
+	due = r.dueBy(r.Periods, last, called, now)
 	if due != nil {
 		due.schedule = r.schedule(due.period)
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"example.com/tenure/internal/invariant"
 	"example.com/tenure/internal/wire"
 )
 
@@ -34,6 +35,9 @@ func (l *Loop) Around(moment time.Time) (latest, next time.Time) {
 // Only the first read can lead to a catch-up. If a later one shows a missed time that the loop has passed, the server
 // has lost that run's record.
 func (l *Loop) ShouldTry(read wire.Reading, latest, began time.Time) (scheduled time.Time, shouldTry bool) {
+	if invariant.IsChecked {
+		defer func() { l.checkTry(read.Record, scheduled, shouldTry) }()
+	}
 	if l.passed.IsZero() {
 		l.passed = began
 		if read.Now.Sub(latest) < l.CatchUp && l.wasMissed(read.Record, latest) {

@@ -141,3 +141,6 @@ const (
 	lastSecond = 95_617_584_000
 	maxLeft    = 100 * keepMissed
 )
+
+// The smallest difference between two zones counts as far.
+const _ = uint64(15*time.Minute - far - 1)

@@ -11,6 +11,7 @@ package overload
 import (
 	"time"
 
+	"example.com/tenure/internal/invariant"
 	"example.com/tenure/internal/transport"
 )
 
@@ -42,6 +43,9 @@ func (o *Rule) LastStart() time.Time { return o.backoff.lastStart }
 
 // RecordFailure records that a caller has asked the server, and has left without the lock.
 func (o *Rule) RecordFailure(began time.Time, random int) {
+	if invariant.IsChecked {
+		defer o.checkState()
+	}
 	o.backoff.hasFailed = true
 	if began.After(o.backoff.lastStart) {
 		o.backoff.lastStart = began
@@ -69,7 +73,10 @@ func (o *Rule) NextStart(now time.Time, backlog transport.Backlog, limit time.Du
 
 // Interval updates the backoff from the server's backlog. It returns the mean time between two first attempts, or zero
 // if a caller with this timeout need not back off.
-func (o *Rule) Interval(now time.Time, backlog transport.Backlog, timeout time.Duration) time.Duration {
+func (o *Rule) Interval(now time.Time, backlog transport.Backlog, timeout time.Duration) (interval time.Duration) {
+	if invariant.IsChecked {
+		defer func() { o.checkInterval(now, backlog, interval) }()
+	}
 	b := &o.backoff
 	if !b.hasFailed {
 		return 0

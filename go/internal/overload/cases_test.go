@@ -9,8 +9,11 @@ import (
 	"testing"
 	"time"
 
+	"example.com/tenure/internal/invariant"
 	"example.com/tenure/internal/transport"
 )
+
+func init() { invariant.IsChecked = true }
 
 var caseStart = time.Unix(1e9, 0)
 

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"example.com/tenure/internal/invariant"
 	"example.com/tenure/internal/wire"
 )
 
@@ -54,7 +55,10 @@ type Arrival struct {
 
 // Arrive records a new caller, and returns how to rank it. limit is the caller's timeout from [LimitOf], which may be
 // [Unlimited] or [SurelyUnlimited].
-func (o *Rule) Arrive(now time.Time, callers int, limit time.Duration) Arrival {
+func (o *Rule) Arrive(now time.Time, callers int, limit time.Duration) (arrival Arrival) {
+	if invariant.IsChecked {
+		defer func() { o.checkArrival(now, limit, arrival) }()
+	}
 	if callers == 0 {
 		// Forget the head start that the server has reported. The server ends an overload when its queue empties, and
 		// with no waiter here we would not hear of that.
@@ -95,6 +99,9 @@ func HeadStart(spread time.Duration, multiple float64) time.Duration {
 
 // RecordSpread records the mean head start from a server's reply, which is zero without overload.
 func (o *Rule) RecordSpread(now time.Time, spread time.Duration) {
+	if invariant.IsChecked {
+		defer o.checkState()
+	}
 	if spread > 0 {
 		o.told = min(spread, MaxSpread)
 		o.toldEnd = now.Add(o.told)
@@ -102,6 +109,9 @@ func (o *Rule) RecordSpread(now time.Time, spread time.Duration) {
 }
 
 func (o *Rule) RecordTimeout(now time.Time, callers int, waited time.Duration, wasHidden bool) {
+	if invariant.IsChecked {
+		defer o.checkState()
+	}
 	if wasHidden {
 		o.hiddenTimeoutsUntil = now.Add(LongWait)
 	}
@@ -121,6 +131,9 @@ func (o *Rule) RecordTimeout(now time.Time, callers int, waited time.Duration, w
 }
 
 func (o *Rule) RecordGrant() {
+	if invariant.IsChecked {
+		defer o.checkState()
+	}
 	o.excess = max(0, o.excess-2)
 	o.backoff.hasFailed = false
 	o.backoff.interval /= 2

@@ -13,9 +13,12 @@ import (
 
 	"example.com/tenure/internal/clock"
 	"example.com/tenure/internal/eviction"
+	"example.com/tenure/internal/invariant"
 	"example.com/tenure/internal/replicas"
 	"example.com/tenure/internal/wire"
 )
+
+func init() { invariant.IsChecked = true }
 
 // testing/replicas/README.md describes the cases.
 func TestTheCasesThatRustRunsToo(t *testing.T) {

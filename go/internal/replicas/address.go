@@ -59,7 +59,7 @@ func (a *Address) IsReplaced(now clock.Instant, listing wire.Listing) bool {
 // TakeDueCount reports whether the departures must be counted now, and if so, plans the next count. After the first,
 // none is needed while replicas confirm, or if a recent look has shown no backlog.
 func (a *Address) TakeDueCount(now clock.Instant, doReplicasConfirm bool) bool {
-	mayHaveHadFollower := a.hasBacklog || now > a.lookedAt.Add(patience)
+	mayHaveHadFollower := a.hasBacklog || now > a.lookedAt.Add(Patience)
 	isNeeded := !a.hasDepartures || mayHaveHadFollower && !doReplicasConfirm
 	isDue := a.lookedAt != 0 && isNeeded && now >= a.nextCount
 	if isDue {
@@ -110,3 +110,6 @@ const (
 	shortestCheckPause = 500 * time.Millisecond
 	longestCheckPause  = 10 * time.Second
 )
+
+// Each of the first looks after a departure brings a check.
+const _ = uint64(lookInterval - shortestCheckPause)

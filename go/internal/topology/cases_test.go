@@ -5,7 +5,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"example.com/tenure/internal/invariant"
 )
+
+func init() { invariant.IsChecked = true }
 
 // step is a line of a case. testing/topology/README.md describes them.
 type step struct {

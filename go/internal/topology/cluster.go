@@ -259,3 +259,10 @@ const (
 	// cut off.
 	giveUpAfter = time.Minute
 )
+
+const (
+	// A cluster can notice its dead nodes before the client gives it up.
+	_ = uint64(giveUpAfter - failoverTime - 1)
+	// A failure makes the refreshes more frequent.
+	_ = uint64(clusterInterval - retryInterval - 1)
+)

@@ -5,7 +5,11 @@
 // The Rust client has the same rules. Both run the cases in testing/topology, so change them together.
 package topology
 
-import "time"
+import (
+	"time"
+
+	"example.com/tenure/internal/invariant"
+)
 
 // View is a client's knowledge of its primaries. It decides when to refresh that in a round of questions to its
 // sources, the sentinels or cluster nodes. Its rules decide whom a round asks, and whom to believe.
@@ -56,6 +60,9 @@ func (v *View) Latest() *SlotMap { return v.latest }
 // NoteRequest records that the client sends a request. It reports whether that has woken an idle view, which the driver
 // must then advance.
 func (v *View) NoteRequest(now time.Time) bool {
+	if invariant.IsChecked {
+		defer v.checkState()
+	}
 	v.lastRequest = now
 	if !v.hasSlept(now) {
 		return false
@@ -86,6 +93,9 @@ func (v *View) RequiredProof(address string) Proof { return v.rules.requiredProo
 
 // Handle records an event of a source. The driver must then advance the view.
 func (v *View) Handle(now time.Time, source string, event Event) {
+	if invariant.IsChecked {
+		defer v.checkState()
+	}
 	switch event := event.(type) {
 	case Failure:
 		v.sources.recordFailure(source)
@@ -112,7 +122,11 @@ func (v *View) Handle(now time.Time, source string, event Event) {
 
 // Advance does what is due, and returns the actions that the driver must carry out. isInUse says that the client holds
 // a lease or waits for one.
-func (v *View) Advance(now time.Time, isInUse bool) []Action {
+func (v *View) Advance(now time.Time, isInUse bool) (actions []Action) {
+	if invariant.IsChecked {
+		before := *v
+		defer func() { v.checkAdvance(before, now, actions) }()
+	}
 	if v.isIdle() && v.rules.wantsRound() {
 		v.wakeInAftermath(now)
 	}
@@ -121,7 +135,7 @@ func (v *View) Advance(now time.Time, isInUse bool) []Action {
 	}
 	v.askWhileIdle(now)
 	report, hasReport := v.judge(now)
-	actions := v.sources.takeActions()
+	actions = v.sources.takeActions()
 	if hasReport {
 		actions = append(actions, report)
 	}
@@ -157,7 +171,7 @@ func (v *View) wake(now time.Time) {
 }
 
 func (v *View) wakeInAftermath(now time.Time) {
-	if now.Sub(v.lastRequest) < aftermath {
+	if now.Sub(v.lastRequest) < Aftermath {
 		v.wake(now)
 	}
 }
@@ -258,11 +272,18 @@ const (
 	idleInterval = 10 * time.Second
 	// idleAfter is how long after its last request a client without a lease or a waiter becomes idle.
 	idleAfter = time.Second
-	// aftermath is how long after its last request an idle client still reacts to news of a failover. The new primary
+	// Aftermath is how long after its last request an idle client still reacts to news of a failover. The new primary
 	// may lack the client's last releases, and the client keeps those for the same time in order to resend them.
-	aftermath = time.Minute
+	Aftermath = time.Minute
 	// minInterval is the least time between two rounds, however many requests fail.
 	minInterval = 100 * time.Millisecond
 	// maxHold is how long requests wait for a round while no source answers.
 	maxHold = time.Second
+)
+
+const (
+	// A round that waits for agreement ends before its requests stop waiting.
+	_ = uint64(maxHold - agreementTimeout - 1)
+	// A client is idle for part of the time in which it reacts to news.
+	_ = uint64(Aftermath - idleAfter - 1)
 )

@@ -239,3 +239,6 @@ const (
 	// and than [LongDelay].
 	tickInterval = 40 * time.Millisecond
 )
+
+// A tick comes before a delay counts as long, and before the shortest time limit has passed.
+const _ = uint64(min(LongDelay, minLimit) - tickInterval - 1)

@@ -144,7 +144,7 @@ func (n *node) serveStandby(s *Standby) {
 	}
 	bell := redis.NewCmd(s.ctx, "xread", "block", standbyLimit.Milliseconds(), "streams", s.read.Bell(), s.holder)
 	read := conn.newEarlyRead(s.ctx, s.read)
-	silence := conn.watchSilence(firstDataTimeout, maxSharedReplies)
+	silence := conn.watchSilence(FirstDataTimeout, maxSharedReplies)
 	err = conn.roundTrip(s.ctx, bell, read)
 	wasSilent := silence.stop()
 	conn.isBroken = err != nil || wasSilent

@@ -2,7 +2,11 @@
 // cases in testing/quorum. Servers are numbered from 0.
 package vote
 
-import "slices"
+import (
+	"slices"
+
+	"example.com/tenure/internal/invariant"
+)
 
 // Needed returns how many votes are a majority of all servers. Counting only the reachable servers could give two
 // disjoint majorities.
@@ -113,6 +117,9 @@ func (a *Attempt) EndGrace() {
 func (a *Attempt) Grants() int { return a.count(voter.holds) }
 
 func (a *Attempt) settle() {
+	if invariant.IsChecked {
+		defer a.checkOutcome(*a)
+	}
 	if a.Outcome != Pending {
 		return
 	}

@@ -8,7 +8,11 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"example.com/tenure/internal/invariant"
 )
+
+func init() { invariant.IsChecked = true }
 
 // testing/quorum/README.md describes the cases.
 func TestQuorumCases(t *testing.T) {

@@ -1,5 +1,7 @@
 package vote
 
+import "example.com/tenure/internal/invariant"
+
 // Majority merges the answers to one renewal or release.
 type Majority struct {
 	Servers int
@@ -7,7 +9,12 @@ type Majority struct {
 }
 
 // Add records the answer of one more server.
-func (m *Majority) Add(state State) { m.counts[state]++ }
+func (m *Majority) Add(state State) {
+	if invariant.IsChecked {
+		defer m.checkVerdict(m.Verdict())
+	}
+	m.counts[state]++
+}
 
 // Verdict returns what the servers say together. It is [Pending] while further answers can decide whether the lease is
 // held.
@@ -66,7 +73,11 @@ func (p *Placement) Voted(server int) {
 
 // Report records any answer other than a timely grant, and returns the state to use in the vote. If the server has our
 // key but does not count towards the majority yet, that state is [Gone]; see [Placement.Counts].
-func (p *Placement) Report(server int, state State) State {
+func (p *Placement) Report(server int, state State) (vote State) {
+	if invariant.IsChecked {
+		hadKey := p.HasKey(server)
+		defer func() { p.checkReport(server, hadKey, vote) }()
+	}
 	switch state {
 	case Ours:
 		if !p.HasKey(server) {
@@ -82,7 +93,12 @@ func (p *Placement) Report(server int, state State) State {
 }
 
 // Prove records that a majority has confirmed the renewal that was sent at this moment.
-func (p *Placement) Prove(sent Moment) { p.provedAt = max(p.provedAt, sent) }
+func (p *Placement) Prove(sent Moment) {
+	if invariant.IsChecked {
+		defer p.checkProof(p.provedAt)
+	}
+	p.provedAt = max(p.provedAt, sent)
+}
 
 // HasKey reports whether the server had the key at its last answer.
 func (p *Placement) HasKey(server int) bool { return p.since[server] > 0 }
