@@ -45,9 +45,9 @@ type release struct {
 	// isPrecaution says that the server has refused all attempts with an error. The undo is then sent only because a
 	// script may have written something before it failed.
 	isPrecaution bool
-	// mayBeDone says that the finish of an update may have made this release, so that a missing key is no loss. isDone
-	// says that it has. Both need the guard's mutex until the release starts.
-	mayBeDone, isDone bool
+	// finish says whether the finish of an update has made this release. It needs the guard's mutex until the release
+	// starts, and does not change afterwards.
+	finish finishState
 	// confirmed is closed when a repetition is answered. It is made only once the first request has failed.
 	confirmed chan struct{}
 }
@@ -62,7 +62,7 @@ type endedWait struct {
 func (r *release) start(ctx context.Context, keyLasts time.Duration) <-chan error {
 	client := r.lock.client
 	first := make(chan error, 1)
-	if r.isDone {
+	if r.finish == finishReleased {
 		r.report(first, nil)
 		return first
 	}
@@ -270,7 +270,7 @@ func (r *release) judge(result transport.Result, err error) error {
 	case wire.Released:
 		return nil
 	case wire.Free, wire.AlreadyReleased, wire.Held, wire.WrongType:
-		if (result.WasResent || r.mayBeDone) && result.Kind != wire.WrongType {
+		if (result.WasResent || r.finish.mayHaveReleased()) && result.Kind != wire.WrongType {
 			// An earlier copy or a finish may have freed the lock. So report success, and not a lost lease.
 			return nil
 		}

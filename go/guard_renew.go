@@ -192,7 +192,7 @@ func (g *Guard) applyRenewal(result transport.Result, start clock.Instant, ttl t
 		g.trustedUntil = max(g.trustedUntil, start.Add(clock.Trusted(ttl)))
 	case wire.Gone, wire.Held, wire.WrongType:
 		// The finish of an update releases the lock before its reply arrives.
-		if !g.release.mayBeDone {
+		if !g.release.finish.mayHaveReleased() {
 			g.lose(lossOf(result.Answer))
 		}
 	default:

@@ -12,6 +12,27 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
+// finishState is what a guard knows about the finish of its update.
+type finishState int
+
+const (
+	// noFinish says that no finish was sent, or that the server has certainly not run it.
+	noFinish finishState = iota
+	// finishUnderWay says that the finish awaits its reply.
+	finishUnderWay
+	// finishInDoubt says that the finish has ended without showing a release, although a copy of it may have made one.
+	finishInDoubt
+	// finishReleased says that the finish has released the lock.
+	finishReleased
+)
+
+// mayHaveReleased reports whether the finish may have released the lock, so that a missing key is no loss.
+func (f finishState) mayHaveReleased() bool { return f != noFinish }
+
+// withholdsLoss reports whether a loss must be neither counted nor logged now. [Guard.endFinish] reports it if the
+// finish fails.
+func (f finishState) withholdsLoss() bool { return f == finishUnderWay || f == finishReleased }
+
 // finish commits these writes, which may be none, under one lock. Unless that has released the lock, the caller must.
 func (d Data) finish(ctx context.Context, writes [][]any) error {
 	ctx = unwatched(ctx)
@@ -42,8 +63,7 @@ func (g *Guard) beginFinish() (_ wire.Release, isHeld bool) {
 	if g.loss != nil {
 		return wire.Release{}, false
 	}
-	g.isFinishing = true
-	g.release.mayBeDone = true
+	g.release.finish = finishUnderWay
 	// The next holder may begin before the reply arrives, so no goroutine of the function may still see a valid lease.
 	for _, cancel := range g.cancels {
 		cancel(errFinishing)
@@ -59,14 +79,14 @@ func (g *Guard) endFinish(hasReleased bool, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if hasReleased {
-		g.release.isDone = true
+		g.release.finish = finishReleased
 		g.beginRelease(errReleased)
 		close(g.released)
 		return
 	}
-	g.isFinishing = false
+	g.release.finish = finishInDoubt
 	if err != nil && transport.OutcomeOf(err) != transport.Unknown {
-		g.release.mayBeDone = false
+		g.release.finish = noFinish
 	}
 	if loss, isLost := errors.AsType[*lockError](g.loss); isLost {
 		g.reportLoss(loss.cause)
