@@ -158,7 +158,8 @@ func (l leases) sendCommit(ctx context.Context, route dataRoute, call *wire.Guar
 	if err != nil {
 		return err
 	}
-	return l.deliverCommit(ctx, route, call, confirmer)
+	delivered := l.deliverCommit(ctx, route, call, confirmer)
+	return l.confirmCommit(ctx, route, call, delivered)
 }
 
 // admitCommit is [leases.admit] for a commit. It also notes which primary must confirm it.
@@ -173,29 +174,42 @@ func (l leases) admitCommit(ctx context.Context, route dataRoute, call *wire.Gua
 	return confirmer, nil
 }
 
-// deliverCommit sends an admitted commit, and has the replicas confirm it.
-func (l leases) deliverCommit(ctx context.Context, route dataRoute, call *wire.GuardedCall, confirmer transport.Confirmer) error {
-	receiptEnd := clock.Now().Add(wire.ReceiptTTL)
-	outcome, err := l.send(ctx, route, call)
+// delivery is the outcome of sending a commit, before the replicas have confirmed it.
+type delivery struct {
+	reply any
+	err   error
+	// confirmer asks the replicas of the primary at which the commit has run.
+	confirmer transport.Confirmer
+	// receiptEnd is the earliest time at which the commit's receipt can expire.
+	receiptEnd clock.Instant
+}
+
+// deliverCommit sends an admitted commit. The caller must pass the outcome to [leases.confirmCommit].
+func (l leases) deliverCommit(ctx context.Context, route dataRoute, call *wire.GuardedCall, confirmer transport.Confirmer) delivery {
+	delivered := delivery{confirmer: confirmer, receiptEnd: clock.Now().Add(wire.ReceiptTTL)}
+	delivered.reply, delivered.err = l.send(ctx, route, call)
 	// Over its own connections, the transport knows better where the commit has run.
-	if committed, isOwn := outcome.(transport.Committed); isOwn {
-		outcome = committed.Reply
-		confirmer = committed.Confirmer
+	if committed, isOwn := delivered.reply.(transport.Committed); isOwn {
+		delivered.reply = committed.Reply
+		delivered.confirmer = committed.Confirmer
 	}
-	if call.Release != nil {
-		l[0].endFinish(call.HasReleased(outcome), err)
-	}
-	if clock.Until(receiptEnd) <= 0 && transport.OutcomeOf(err) != transport.NotSent {
+	return delivered
+}
+
+// confirmCommit has the replicas confirm a commit that was sent, and returns the error for its caller, or nil.
+func (l leases) confirmCommit(ctx context.Context, route dataRoute, call *wire.GuardedCall, delivered delivery) error {
+	err := delivered.err
+	if clock.Until(delivered.receiptEnd) <= 0 && transport.OutcomeOf(err) != transport.NotSent {
 		return l.failure(committing, errMaybeApplied, fmt.Errorf(
 			"it took %v or longer, so a retry may have applied it twice", wire.ReceiptTTL))
 	}
-	if err == nil && confirmer.IsNeeded() {
+	if err == nil && delivered.confirmer.IsNeeded() {
 		// Wait for the replicas even if one of the commit's commands has failed, since that error tells the caller that
 		// the earlier commands were applied.
-		err = awaitReplicas(ctx, confirmer)
+		err = awaitReplicas(ctx, delivered.confirmer)
 	}
 	if err == nil {
-		err = call.ReadOutcome(outcome)
+		err = call.ReadOutcome(delivered.reply)
 	}
 	if err != nil {
 		return l.explain(ctx, committing, route, err)

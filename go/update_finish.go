@@ -52,7 +52,9 @@ func (d Data) finish(ctx context.Context, writes [][]any) error {
 		return d.leases.refusal()
 	}
 	call.AddRelease(release)
-	return d.leases.deliverCommit(ctx, d.route(), call, confirmer)
+	delivered := d.leases.deliverCommit(ctx, d.route(), call, confirmer)
+	guard.endFinish(call.HasReleased(delivered.reply), delivered.err)
+	return d.leases.confirmCommit(ctx, d.route(), call, delivered)
 }
 
 // beginFinish marks the lease as finishing, and returns the release that the finish carries. It reports false if the
