@@ -57,8 +57,8 @@ func main() {
 	client, lock := open()
 	ctx := context.Background()
 	for number := 0; ; number++ {
-		// The last release's seller, which may sell beside this one, begins its IDs with "go-" and a digit.
-		sale := fmt.Sprint("go-today-", number)
+		// The process ID keeps these sales apart from those of the last release's seller, which may sell beside this one.
+		sale := fmt.Sprintf("go-%d-%d", os.Getpid(), number)
 		if os.Args[3] == "mixed" && number%2 == 1 {
 			if isClosed := sellByUpdate(client, lock, sale); isClosed {
 				client, lock = open()
