@@ -14,43 +14,58 @@ pub(crate) fn rust(_: Invocation<'_>) -> Result<(), CommandFailure> {
     run(&mut system::command(&["releases", "programs"]))
 }
 
-/// Runs the release's own tests of its manual. The arguments are for pytest.
+/// Checks the types of the tutorial's program, and runs the release's own tests of the rest of its
+/// manual. The arguments are for pytest.
 pub(crate) fn python(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
-    const TESTS: [&str; 8] = [
-        "apscheduler",
-        "documents",
-        "documents_jobs",
-        "documents_kinds",
-        "fakeredis",
-        "flash_sale_shop",
-        "recipes",
-        "tracing",
+    const TESTS: [&str; 11] = [
+        "test_apscheduler.py",
+        "test_documents.py",
+        "test_documents_jobs.py",
+        "test_documents_kinds.py",
+        "test_examples.py",
+        "test_fakeredis.py",
+        "test_flash_sale_shop.py",
+        "test_metrics.py::test_opentelemetry_gets_counters_and_histograms_with_their_buckets",
+        "test_metrics.py::test_prometheus_sums_the_workers_of_gunicorn",
+        "test_recipes.py",
+        "test_tracing.py",
     ];
-    let tests = released_source()?.join("bindings/python/tests");
-    let mut pytest = python::tool(&root().join(PYTHON_ENVIRONMENT), "python");
-    pytest.args(["-m", "pytest"]).args(TESTS.map(|name| tests.join(format!("test_{name}.py"))));
-    system::run_with_servers(&["--twemproxy"], pytest.args(invocation.args))
+    let source = released_source()?;
+    let tool = |name| python::tool(&root().join(PYTHON_ENVIRONMENT), name);
+    // The tutorial's own test compares messages, whose wording may change.
+    let shop = source.join("docs/examples/shop.py");
+    // `python:lint` may be writing to the usual cache, which has a module of the same name.
+    let types = run(tool("mypy").args(["--cache-dir", "target/compat/mypy"]).arg(shop));
+
+    let directory = source.join("bindings/python/tests");
+    let mut pytest = tool("python");
+    pytest.args(["-m", "pytest"]).args(TESTS.map(|name| directory.join(name)));
+    let tests = system::run_with_servers(&["--twemproxy"], pytest.args(invocation.args));
+    types.and(tests)
 }
 
-/// Compiles the signatures, the snippets of the manual, the examples of the API docs, and the
-/// release's tests that contain its recipes.
+/// Compiles the signatures, the snippets of the manual, the examples of the API docs, the shop, and
+/// the release's tests that contain its recipes.
 pub(crate) fn go(_: Invocation<'_>) -> Result<(), CommandFailure> {
-    const PAGES: [&str; 6] =
-        ["go.md", "go-reference.md", "flash-sales.md", "keys.md", "leader.md", "shares.md"];
+    // The recipes contain the snippet of the page on jobs.
+    const PAGES: [&str; 3] = ["go.md", "leader.md", "shares.md"];
     let source = released_source()?;
     let module = go::snippets::write_module(&source, &PAGES, "target/compat/go")?;
-    copy(&source.join(go::USER), &module.join("recipes"))?;
-    for file in ["go.mod", "go.sum"] {
-        let path = module.join("recipes").join(file);
-        fs::remove_file(&path).map_err(|error| CommandFailure::at(&path, &error))?;
+    for (directory, package) in [(go::USER, "recipes"), ("examples/shop", "shop")] {
+        copy(&source.join(directory), &module.join(package))?;
+        for file in ["go.mod", "go.sum"] {
+            let path = module.join(package).join(file);
+            fs::remove_file(&path).map_err(|error| CommandFailure::at(&path, &error))?;
+        }
     }
     let packages = [
-        (source.join("go"), "example"),
-        (source.join("go/gocron"), "example"),
-        (root().join(SIGNATURES), "api.go"),
+        ("client", source.join("go"), "example"),
+        ("login", source.join("go"), "client_cloud_login_test.go"),
+        ("gocron", source.join("go/gocron"), "example"),
+        ("signatures", root().join(SIGNATURES), "api.go"),
     ];
-    for (directory, beginning) in packages {
-        let package = module.join(directory.file_name().unwrap_or_default());
+    for (name, directory, beginning) in packages {
+        let package = module.join(name);
         fs::create_dir(&package).map_err(|error| CommandFailure::at(&package, &error))?;
         let files =
             fs::read_dir(&directory).map_err(|error| CommandFailure::at(&directory, &error))?;
@@ -66,7 +81,9 @@ pub(crate) fn go(_: Invocation<'_>) -> Result<(), CommandFailure> {
 /// Checks the types of the signatures, and runs the release's own tests of its manual. The
 /// arguments are for `node --test`.
 pub(crate) fn node(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
-    const TESTS: [&str; 4] = ["documents", "recipes", "schedulers", "tracing"];
+    const OF_MANUAL: [&str; 4] = ["documents", "recipes", "schedulers", "tracing"];
+    // In these files, only the tests that are named after an example belong to the manual.
+    const WITH_EXAMPLES: [&str; 3] = ["election", "guarded-sql", "metrics"];
     let package = released_source()?.join(node::PACKAGE);
     // Node.js looks for packages only above the importing file.
     for (directory, todays) in [("", node::PACKAGE), ("test", NODE_APPLICATION)] {
@@ -82,10 +99,15 @@ pub(crate) fn node(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
     tsc.args(["--target", "es2025", "--lib", "es2025,esnext.disposable", "--types", "node"]);
     let types = run(tsc.arg(signatures).current_dir(package.join("test")));
 
-    let mut arguments = invocation.args.to_vec();
-    arguments.extend(TESTS.map(|name| format!("test/{name}.test.mjs")));
-    let tests = node::test_in(&package, Invocation { args: &arguments, ..invocation });
-    types.and(tests)
+    let test = |files: &[&str], filter: Option<&str>| {
+        let mut arguments = invocation.args.to_vec();
+        arguments.extend(filter.map(|name| format!("--test-name-pattern={name}")));
+        arguments.extend(files.iter().map(|name| format!("test/{name}.test.mjs")));
+        node::test_in(&package, Invocation { args: &arguments, ..invocation })
+    };
+    let manual = test(&OF_MANUAL, None);
+    let examples = test(&WITH_EXAMPLES, Some("the example"));
+    types.and(manual).and(examples)
 }
 
 /// The directory with the files of the last release.

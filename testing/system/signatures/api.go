@@ -289,3 +289,13 @@ func _(run *tenure.JobRun) {
 
 // A user's test can make a run for its own work.
 var _ = &tenure.JobRun{Scheduled: time.Time{}, Attempt: 1}
+
+type decide[T any] = func(context.Context, []*redis.Cmd, redis.Pipeliner) (T, error)
+
+// The value of an update may have any type.
+func _[T any](lock *tenure.Lock, set *tenure.LockSet) {
+	is[func(context.Context, [][]any, decide[T]) (T, error)](lock.Update[T])
+	is[func(context.Context, time.Duration, [][]any, decide[T]) (T, error)](lock.UpdateWithin[T])
+	is[func(context.Context, [][]any, decide[T]) (T, error)](set.Update[T])
+	is[func(context.Context, time.Duration, [][]any, decide[T]) (T, error)](set.UpdateWithin[T])
+}

@@ -12,6 +12,7 @@ import {
   type ClientEvent,
   type ClientOptions,
   type Credentials,
+  type Decision,
   Election,
   type ErrorCode,
   type EventLevel,
@@ -536,4 +537,23 @@ export function scheduledJobs(
   const job = new ScheduledJob(lock, some<ScheduledJobOptions>(), work);
   is<void>(job.start());
   is<Promise<void>>(job.stop());
+}
+
+type Decide = (
+  replies: RedisReply[],
+  signal: AbortSignal,
+) => Decision<string> | PromiseLike<Decision<string>>;
+
+export function updates(lock: Lock, set: LockSet, reads: readonly Command[]): void {
+  is<Promise<string>>(lock.update(reads, some<Decide>()));
+  is<Promise<string>>(lock.update(reads, some<Decide>(), { wait: time, signal }));
+  is<Promise<string>>(set.update(reads, some<Decide>()));
+  is<Promise<string>>(set.update(reads, some<Decide>(), { wait: time, signal }));
+  is<Promise<[RedisReply]>>(lock.update([["GET", "a"]], (value) => ({ writes: [], value })));
+}
+
+export function decisions(decision: Decision<string>): void {
+  is<readonly Command[]>(decision.writes);
+  is<string>(decision.value);
+  is<Decision<string>>({ writes: some<readonly Command[]>(), value: "sold" });
 }

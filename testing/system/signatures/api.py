@@ -6,6 +6,7 @@ Arguments have the widest type that the release accepts, and are passed by posit
 
 from collections.abc import (
     AsyncIterator,
+    Awaitable,
     Callable,
     Coroutine,
     Iterable,
@@ -24,6 +25,8 @@ import tenure.asyncio as aio
 Key = str | bytes
 Seconds = float | timedelta
 Login = tuple[str] | tuple[str, str] | tuple[str, str, float | timedelta]
+Commands = Iterable[Sequence[object]]
+Decision = tuple[Commands, str]
 Why = Literal["expired", "paused", "gone", "taken", "max_hold", "released", "stopped"]
 
 
@@ -619,3 +622,25 @@ def use_without_cancellation(
     assert_type(set_guard.without_cancellation(), aio.SetGuard)
     assert_type(run.without_cancellation(), aio.Run)
     return lock.acquire().without_cancellation()
+
+
+def use_update(
+    lock: tenure.Lock | tenure.LockSet,
+    reads: Commands,
+    decide: Callable[[list[Any]], Decision],
+    wait: Seconds | None,
+    decode: bool | None,
+) -> None:
+    assert_type(lock.update(reads, decide), str)
+    lock.update(reads, decide, wait=wait, decode=decode)
+
+
+async def use_aio_update(
+    lock: aio.Lock | aio.LockSet,
+    reads: Commands,
+    decide: Callable[[list[Any]], Decision | Awaitable[Decision]],
+    wait: Seconds | None,
+    decode: bool | None,
+) -> None:
+    await assert_type(lock.update(reads, decide), Coroutine[Any, Any, str])
+    await lock.update(reads, decide, wait=wait, decode=decode)

@@ -1,4 +1,4 @@
-// Uses each public item of the release 3d12bdc6, one a line.
+// Uses each public item of the release a5d9d573, one a line.
 // Written by `cargo xtask compat freeze`; do not edit.
 
 /* Batcher */ const _: () = { fn f<K, V, R>(x: tenure::Batcher<K, V, R>) { if let tenure::Batcher { .. } = x {} } };
@@ -311,6 +311,7 @@
 /* Lock::try_primaries */ const _: () = { async fn f(x0: &tenure::Lock) { let _: std::result::Result<std::vec::Vec<tenure::inspect::NodeReport>, tenure::error::InspectError> = tenure::Lock::try_primaries(x0).await; } };
 /* Lock::try_primaries is Send */ const _: () = { fn f(x0: &tenure::Lock) { is_send(tenure::Lock::try_primaries(x0)); } };
 /* Lock::ttl */ const _: () = { fn f(x0: tenure::Lock, x1: std::time::Duration) { let _: tenure::Lock = tenure::Lock::ttl(x0, x1); } };
+/* Lock::update */ const _: () = { fn f<R, T, F, W>(x0: &tenure::Lock, x1: impl std::iter::IntoIterator<Item = tenure::data::Command>, x2: F) where R: tenure::data::FromReply, F: std::ops::FnOnce(R) -> W, W: std::future::Future<Output = std::result::Result<(std::vec::Vec<tenure::data::Command>,T,), std::boxed::Box<(dyn std::error::Error + std::marker::Send + std::marker::Sync)>>> { fn g<'r, T>(_: impl std::future::Future<Output = std::result::Result<T, tenure::error::UpdateError>>) {} g::<T>(tenure::Lock::update(x0, x1, x2)); } };
 /* Lock::wait */ const _: () = { fn f(x0: tenure::Lock, x1: tenure::Wait) { let _: tenure::Lock = tenure::Lock::wait(x0, x1); } };
 /* Lock::with_options */ const _: () = { fn f(x0: &tenure::Lock, x1: tenure::LockOptions) { let _: tenure::Lock = tenure::Lock::with_options(x0, x1); } };
 /* LockGuard */ const _: () = { fn f(x: tenure::LockGuard) { if let tenure::LockGuard { .. } = x {} } };
@@ -412,6 +413,7 @@
 /* LockSet::try_acquire */ const _: () = { async fn f(x0: &tenure::LockSet) { let _: std::result::Result<std::option::Option<tenure::LockSetGuard>, tenure::error::AcquireError> = tenure::LockSet::try_acquire(x0).await; } };
 /* LockSet::try_acquire is Send */ const _: () = { fn f(x0: &tenure::LockSet) { is_send(tenure::LockSet::try_acquire(x0)); } };
 /* LockSet::ttl */ const _: () = { fn f(x0: tenure::LockSet, x1: std::time::Duration) { let _: tenure::LockSet = tenure::LockSet::ttl(x0, x1); } };
+/* LockSet::update */ const _: () = { fn f<R, T, F, W>(x0: &tenure::LockSet, x1: impl std::iter::IntoIterator<Item = tenure::data::Command>, x2: F) where R: tenure::data::FromReply, F: std::ops::FnOnce(R) -> W, W: std::future::Future<Output = std::result::Result<(std::vec::Vec<tenure::data::Command>,T,), std::boxed::Box<(dyn std::error::Error + std::marker::Send + std::marker::Sync)>>> { fn g<'r, T>(_: impl std::future::Future<Output = std::result::Result<T, tenure::error::UpdateError>>) {} g::<T>(tenure::LockSet::update(x0, x1, x2)); } };
 /* LockSet::wait */ const _: () = { fn f(x0: tenure::LockSet, x1: tenure::Wait) { let _: tenure::LockSet = tenure::LockSet::wait(x0, x1); } };
 /* LockSet::with_options */ const _: () = { fn f(x0: &tenure::LockSet, x1: tenure::LockOptions) { let _: tenure::LockSet = tenure::LockSet::with_options(x0, x1); } };
 /* LockSetGuard */ const _: () = { fn f(x: tenure::LockSetGuard) { if let tenure::LockSetGuard { .. } = x {} } };
@@ -865,6 +867,7 @@
 /* blocking::Lock::try_nodes */ const _: () = { fn f(x0: &tenure::blocking::Lock) { let _: std::result::Result<std::vec::Vec<tenure::inspect::NodeReport>, tenure::error::InspectError> = tenure::blocking::Lock::try_nodes(x0); } };
 /* blocking::Lock::try_primaries */ const _: () = { fn f(x0: &tenure::blocking::Lock) { let _: std::result::Result<std::vec::Vec<tenure::inspect::NodeReport>, tenure::error::InspectError> = tenure::blocking::Lock::try_primaries(x0); } };
 /* blocking::Lock::ttl */ const _: () = { fn f(x0: tenure::blocking::Lock, x1: std::time::Duration) { let _: tenure::blocking::Lock = tenure::blocking::Lock::ttl(x0, x1); } };
+/* blocking::Lock::update */ const _: () = { fn f<R, T>(x0: &tenure::blocking::Lock, x1: impl std::iter::IntoIterator<Item = tenure::data::Command>, x2: impl std::ops::FnOnce(R) -> std::result::Result<(std::vec::Vec<tenure::data::Command>,T,), std::boxed::Box<(dyn std::error::Error + std::marker::Send + std::marker::Sync)>>) where R: tenure::data::FromReply { let _: std::result::Result<T, tenure::error::UpdateError> = tenure::blocking::Lock::update(x0, x1, x2); } };
 /* blocking::Lock::wait */ const _: () = { fn f(x0: tenure::blocking::Lock, x1: tenure::Wait) { let _: tenure::blocking::Lock = tenure::blocking::Lock::wait(x0, x1); } };
 /* blocking::Lock::with_options */ const _: () = { fn f(x0: &tenure::blocking::Lock, x1: tenure::LockOptions) { let _: tenure::blocking::Lock = tenure::blocking::Lock::with_options(x0, x1); } };
 /* blocking::LockGuard */ const _: () = { fn f(x: tenure::blocking::LockGuard) { if let tenure::blocking::LockGuard { .. } = x {} } };
@@ -918,6 +921,7 @@
 /* blocking::LockSet::run_typed */ const _: () = { fn f<T, E>(x0: &tenure::blocking::LockSet, x1: impl std::ops::FnOnce(std::vec::Vec<tenure::Lease>) -> std::result::Result<T, E>) where E: std::convert::From<tenure::error::WorkError> { let _: std::result::Result<T, E> = tenure::blocking::LockSet::run_typed(x0, x1); } };
 /* blocking::LockSet::try_acquire */ const _: () = { fn f(x0: &tenure::blocking::LockSet) { let _: std::result::Result<std::option::Option<tenure::blocking::LockSetGuard>, tenure::error::AcquireError> = tenure::blocking::LockSet::try_acquire(x0); } };
 /* blocking::LockSet::ttl */ const _: () = { fn f(x0: tenure::blocking::LockSet, x1: std::time::Duration) { let _: tenure::blocking::LockSet = tenure::blocking::LockSet::ttl(x0, x1); } };
+/* blocking::LockSet::update */ const _: () = { fn f<R, T>(x0: &tenure::blocking::LockSet, x1: impl std::iter::IntoIterator<Item = tenure::data::Command>, x2: impl std::ops::FnOnce(R) -> std::result::Result<(std::vec::Vec<tenure::data::Command>,T,), std::boxed::Box<(dyn std::error::Error + std::marker::Send + std::marker::Sync)>>) where R: tenure::data::FromReply { let _: std::result::Result<T, tenure::error::UpdateError> = tenure::blocking::LockSet::update(x0, x1, x2); } };
 /* blocking::LockSet::wait */ const _: () = { fn f(x0: tenure::blocking::LockSet, x1: tenure::Wait) { let _: tenure::blocking::LockSet = tenure::blocking::LockSet::wait(x0, x1); } };
 /* blocking::LockSet::with_options */ const _: () = { fn f(x0: &tenure::blocking::LockSet, x1: tenure::LockOptions) { let _: tenure::blocking::LockSet = tenure::blocking::LockSet::with_options(x0, x1); } };
 /* blocking::LockSetGuard */ const _: () = { fn f(x: tenure::blocking::LockSetGuard) { if let tenure::blocking::LockSetGuard { .. } = x {} } };
@@ -1210,7 +1214,9 @@
 /* doctor::Finding::figures */ const _: () = { fn f(x: tenure::doctor::Finding) { if let tenure::doctor::Finding { figures: ref y, .. } = x { let _: &std::vec::Vec<(&'static str,tenure::doctor::Figure,)> = y; } } };
 /* doctor::Finding::id */ const _: () = { fn f(x: tenure::doctor::Finding) { if let tenure::doctor::Finding { id: ref y, .. } = x { let _: &&'static str = y; } } };
 /* doctor::Finding::meaning */ const _: () = { fn f(x: tenure::doctor::Finding) { if let tenure::doctor::Finding { meaning: ref y, .. } = x { let _: &std::string::String = y; } } };
+/* doctor::Finding::meaning_phrase */ const _: () = { fn f(x: tenure::doctor::Finding) { if let tenure::doctor::Finding { meaning_phrase: ref y, .. } = x { let _: &tenure::doctor::Phrase = y; } } };
 /* doctor::Finding::remedy */ const _: () = { fn f(x: tenure::doctor::Finding) { if let tenure::doctor::Finding { remedy: ref y, .. } = x { let _: &std::string::String = y; } } };
+/* doctor::Finding::remedy_phrase */ const _: () = { fn f(x: tenure::doctor::Finding) { if let tenure::doctor::Finding { remedy_phrase: ref y, .. } = x { let _: &tenure::doctor::Phrase = y; } } };
 /* doctor::Finding::server */ const _: () = { fn f(x: tenure::doctor::Finding) { if let tenure::doctor::Finding { server: ref y, .. } = x { let _: &std::option::Option<std::string::String> = y; } } };
 /* doctor::Finding::severity */ const _: () = { fn f(x: tenure::doctor::Finding) { if let tenure::doctor::Finding { severity: ref y, .. } = x { let _: &tenure::doctor::Severity = y; } } };
 /* doctor::Guarantee: Clone */ const _: () = { fn g() where tenure::doctor::Guarantee: std::clone::Clone {} fn f() { g(); } };
@@ -1272,6 +1278,39 @@
 /* doctor::Outage::UntilRestart */ const _: () = { fn f(x: tenure::doctor::Outage) { if let tenure::doctor::Outage::UntilRestart = x {} } };
 /* doctor::Outage::UntilRestart can be built */ const _: () = { fn f() -> tenure::doctor::Outage { tenure::doctor::Outage::UntilRestart } };
 /* doctor::Outage::id */ const _: () = { const fn f(x0: tenure::doctor::Outage) { let y: &'static str = tenure::doctor::Outage::id(x0); std::mem::forget(y); } };
+/* doctor::Part: Clone */ const _: () = { fn g() where tenure::doctor::Part: std::clone::Clone {} fn f() { g(); } };
+/* doctor::Part: Debug */ const _: () = { fn g() where tenure::doctor::Part: std::fmt::Debug {} fn f() { g(); } };
+/* doctor::Part: Display */ const _: () = { fn g() where tenure::doctor::Part: std::fmt::Display {} fn f() { g(); } };
+/* doctor::Part: Eq */ const _: () = { fn g() where tenure::doctor::Part: std::cmp::Eq {} fn f() { g(); } };
+/* doctor::Part: From */ const _: () = { fn g() where tenure::doctor::Part: std::convert::From<&'static tenure::doctor::Phrase> {} fn f() { g(); } };
+/* doctor::Part: From */ const _: () = { fn g() where tenure::doctor::Part: std::convert::From<std::time::Duration> {} fn f() { g(); } };
+/* doctor::Part: From */ const _: () = { fn g() where tenure::doctor::Part: std::convert::From<tenure::doctor::Phrase> {} fn f() { g(); } };
+/* doctor::Part: From */ const _: () = { fn g() where tenure::doctor::Part: std::convert::From<u64> {} fn f() { g(); } };
+/* doctor::Part: PartialEq */ const _: () = { fn g() where tenure::doctor::Part: std::cmp::PartialEq {} fn f() { g(); } };
+/* doctor::Part: Send */ const _: () = { fn g() where tenure::doctor::Part: std::marker::Send {} fn f() { g(); } };
+/* doctor::Part: Sync */ const _: () = { fn g() where tenure::doctor::Part: std::marker::Sync {} fn f() { g(); } };
+/* doctor::Part: Unpin */ const _: () = { fn g() where tenure::doctor::Part: std::marker::Unpin {} fn f() { g(); } };
+/* doctor::Part::Phrase */ const _: () = { fn f(x: tenure::doctor::Part) { if let tenure::doctor::Part::Phrase { .. } = x {} } };
+/* doctor::Part::Phrase can be built */ const _: () = { fn f(x0: tenure::doctor::Phrase) -> tenure::doctor::Part { tenure::doctor::Part::Phrase(x0) } };
+/* doctor::Part::Phrase::0 */ const _: () = { fn f(x: tenure::doctor::Part) { if let tenure::doctor::Part::Phrase { 0: ref y, .. } = x { let _: &tenure::doctor::Phrase = y; } } };
+/* doctor::Part::Verbatim */ const _: () = { fn f(x: tenure::doctor::Part) { if let tenure::doctor::Part::Verbatim { .. } = x {} } };
+/* doctor::Part::Verbatim can be built */ const _: () = { fn f(x0: std::string::String) -> tenure::doctor::Part { tenure::doctor::Part::Verbatim(x0) } };
+/* doctor::Part::Verbatim::0 */ const _: () = { fn f(x: tenure::doctor::Part) { if let tenure::doctor::Part::Verbatim { 0: ref y, .. } = x { let _: &std::string::String = y; } } };
+/* doctor::Phrase */ const _: () = { fn f(x: tenure::doctor::Phrase) { if let tenure::doctor::Phrase { .. } = x {} } };
+/* doctor::Phrase: Clone */ const _: () = { fn g() where tenure::doctor::Phrase: std::clone::Clone {} fn f() { g(); } };
+/* doctor::Phrase: Debug */ const _: () = { fn g() where tenure::doctor::Phrase: std::fmt::Debug {} fn f() { g(); } };
+/* doctor::Phrase: Display */ const _: () = { fn g() where tenure::doctor::Phrase: std::fmt::Display {} fn f() { g(); } };
+/* doctor::Phrase: Eq */ const _: () = { fn g() where tenure::doctor::Phrase: std::cmp::Eq {} fn f() { g(); } };
+/* doctor::Phrase: Error */ const _: () = { fn g() where tenure::doctor::Phrase: std::error::Error {} fn f() { g(); } };
+/* doctor::Phrase: From */ const _: () = { fn g() where tenure::doctor::Part: std::convert::From<&'static tenure::doctor::Phrase> {} fn f() { g(); } };
+/* doctor::Phrase: From */ const _: () = { fn g() where tenure::doctor::Part: std::convert::From<tenure::doctor::Phrase> {} fn f() { g(); } };
+/* doctor::Phrase: From */ const _: () = { fn g() where tenure::doctor::Phrase: std::convert::From<&'static tenure::error::NodeError> {} fn f() { g(); } };
+/* doctor::Phrase: PartialEq */ const _: () = { fn g() where tenure::doctor::Phrase: std::cmp::PartialEq {} fn f() { g(); } };
+/* doctor::Phrase: Send */ const _: () = { fn g() where tenure::doctor::Phrase: std::marker::Send {} fn f() { g(); } };
+/* doctor::Phrase: Sync */ const _: () = { fn g() where tenure::doctor::Phrase: std::marker::Sync {} fn f() { g(); } };
+/* doctor::Phrase: Unpin */ const _: () = { fn g() where tenure::doctor::Phrase: std::marker::Unpin {} fn f() { g(); } };
+/* doctor::Phrase::id */ const _: () = { const fn f(x0: &tenure::doctor::Phrase) { let y: &'static str = tenure::doctor::Phrase::id(x0); std::mem::forget(y); } };
+/* doctor::Phrase::parts */ const _: () = { fn f(x0: &tenure::doctor::Phrase) { let _: &[(&'static str,tenure::doctor::Part,)] = tenure::doctor::Phrase::parts(x0); } };
 /* doctor::Report */ const _: () = { fn f(x: tenure::doctor::Report) { if let tenure::doctor::Report { .. } = x {} } };
 /* doctor::Report: Clone */ const _: () = { fn g() where tenure::doctor::Report: std::clone::Clone {} fn f() { g(); } };
 /* doctor::Report: Debug */ const _: () = { fn g() where tenure::doctor::Report: std::fmt::Debug {} fn f() { g(); } };
@@ -1282,6 +1321,7 @@
 /* doctor::Report::crash */ const _: () = { fn f(x: tenure::doctor::Report) { if let tenure::doctor::Report { crash: ref y, .. } = x { let _: &std::option::Option<tenure::doctor::Crash> = y; } } };
 /* doctor::Report::findings */ const _: () = { fn f(x: tenure::doctor::Report) { if let tenure::doctor::Report { findings: ref y, .. } = x { let _: &std::vec::Vec<tenure::doctor::Finding> = y; } } };
 /* doctor::Report::guarantee */ const _: () = { fn f(x: tenure::doctor::Report) { if let tenure::doctor::Report { guarantee: ref y, .. } = x { let _: &tenure::doctor::Guarantee = y; } } };
+/* doctor::Report::notes */ const _: () = { fn f(x: tenure::doctor::Report) { if let tenure::doctor::Report { notes: ref y, .. } = x { let _: &std::vec::Vec<tenure::doctor::Finding> = y; } } };
 /* doctor::Report::replicas */ const _: () = { fn f(x: tenure::doctor::Report) { if let tenure::doctor::Report { replicas: ref y, .. } = x { let _: &std::vec::Vec<tenure::doctor::Member> = y; } } };
 /* doctor::Report::sentinels */ const _: () = { fn f(x: tenure::doctor::Report) { if let tenure::doctor::Report { sentinels: ref y, .. } = x { let _: &std::vec::Vec<tenure::doctor::Member> = y; } } };
 /* doctor::Report::servers */ const _: () = { fn f(x: tenure::doctor::Report) { if let tenure::doctor::Report { servers: ref y, .. } = x { let _: &std::vec::Vec<tenure::doctor::Server> = y; } } };
@@ -1342,6 +1382,8 @@
 /* doctor::Severity: Unpin */ const _: () = { fn g() where tenure::doctor::Severity: std::marker::Unpin {} fn f() { g(); } };
 /* doctor::Severity::Critical */ const _: () = { fn f(x: tenure::doctor::Severity) { if let tenure::doctor::Severity::Critical = x {} } };
 /* doctor::Severity::Critical can be built */ const _: () = { fn f() -> tenure::doctor::Severity { tenure::doctor::Severity::Critical } };
+/* doctor::Severity::Note */ const _: () = { fn f(x: tenure::doctor::Severity) { if let tenure::doctor::Severity::Note = x {} } };
+/* doctor::Severity::Note can be built */ const _: () = { fn f() -> tenure::doctor::Severity { tenure::doctor::Severity::Note } };
 /* doctor::Severity::Unknown */ const _: () = { fn f(x: tenure::doctor::Severity) { if let tenure::doctor::Severity::Unknown = x {} } };
 /* doctor::Severity::Unknown can be built */ const _: () = { fn f() -> tenure::doctor::Severity { tenure::doctor::Severity::Unknown } };
 /* doctor::Severity::Warning */ const _: () = { fn f(x: tenure::doctor::Severity) { if let tenure::doctor::Severity::Warning = x {} } };
@@ -1368,6 +1410,7 @@
 /* error::AcquireError: Debug */ const _: () = { fn g() where tenure::error::AcquireError: std::fmt::Debug {} fn f() { g(); } };
 /* error::AcquireError: Display */ const _: () = { fn g() where tenure::error::AcquireError: std::fmt::Display {} fn f() { g(); } };
 /* error::AcquireError: Error */ const _: () = { fn g() where tenure::error::AcquireError: std::error::Error {} fn f() { g(); } };
+/* error::AcquireError: From */ const _: () = { fn g() where tenure::error::UpdateError: std::convert::From<tenure::error::AcquireError> {} fn f() { g(); } };
 /* error::AcquireError: Send */ const _: () = { fn g() where tenure::error::AcquireError: std::marker::Send {} fn f() { g(); } };
 /* error::AcquireError: Sync */ const _: () = { fn g() where tenure::error::AcquireError: std::marker::Sync {} fn f() { g(); } };
 /* error::AcquireError: Unpin */ const _: () = { fn g() where tenure::error::AcquireError: std::marker::Unpin {} fn f() { g(); } };
@@ -1399,6 +1442,7 @@
 /* error::AcquireError::OtherInterval::key */ const _: () = { fn f(x: tenure::error::AcquireError) { if let tenure::error::AcquireError::OtherInterval { key: ref y, .. } = x { let _: &tenure::LockKey = y; } } };
 /* error::AcquireError::TimedOut */ const _: () = { fn f(x: tenure::error::AcquireError) { if let tenure::error::AcquireError::TimedOut { .. } = x {} } };
 /* error::AcquireError::TimedOut::holder */ const _: () = { fn f(x: tenure::error::AcquireError) { if let tenure::error::AcquireError::TimedOut { holder: ref y, .. } = x { let _: &tenure::Holder = y; } } };
+/* error::AcquireError::TimedOut::is_at_call_limit */ const _: () = { fn f(x: tenure::error::AcquireError) { if let tenure::error::AcquireError::TimedOut { is_at_call_limit: ref y, .. } = x { let _: &bool = y; } } };
 /* error::AcquireError::TimedOut::is_own */ const _: () = { fn f(x: tenure::error::AcquireError) { if let tenure::error::AcquireError::TimedOut { is_own: ref y, .. } = x { let _: &bool = y; } } };
 /* error::AcquireError::TimedOut::key */ const _: () = { fn f(x: tenure::error::AcquireError) { if let tenure::error::AcquireError::TimedOut { key: ref y, .. } = x { let _: &tenure::LockKey = y; } } };
 /* error::AcquireError::TimedOut::ttl_left */ const _: () = { fn f(x: tenure::error::AcquireError) { if let tenure::error::AcquireError::TimedOut { ttl_left: ref y, .. } = x { let _: &tenure::TtlLeft = y; } } };
@@ -1514,6 +1558,7 @@
 /* error::GuardError: Debug */ const _: () = { fn g() where tenure::error::GuardError: std::fmt::Debug {} fn f() { g(); } };
 /* error::GuardError: Display */ const _: () = { fn g() where tenure::error::GuardError: std::fmt::Display {} fn f() { g(); } };
 /* error::GuardError: Error */ const _: () = { fn g() where tenure::error::GuardError: std::error::Error {} fn f() { g(); } };
+/* error::GuardError: From */ const _: () = { fn g() where tenure::error::UpdateError: std::convert::From<tenure::error::GuardError> {} fn f() { g(); } };
 /* error::GuardError: Send */ const _: () = { fn g() where tenure::error::GuardError: std::marker::Send {} fn f() { g(); } };
 /* error::GuardError: Sync */ const _: () = { fn g() where tenure::error::GuardError: std::marker::Sync {} fn f() { g(); } };
 /* error::GuardError: Unpin */ const _: () = { fn g() where tenure::error::GuardError: std::marker::Unpin {} fn f() { g(); } };
@@ -1656,6 +1701,7 @@
 /* error::NodeError: Debug */ const _: () = { fn g() where tenure::error::NodeError: std::fmt::Debug {} fn f() { g(); } };
 /* error::NodeError: Display */ const _: () = { fn g() where tenure::error::NodeError: std::fmt::Display {} fn f() { g(); } };
 /* error::NodeError: Error */ const _: () = { fn g() where tenure::error::NodeError: std::error::Error {} fn f() { g(); } };
+/* error::NodeError: From */ const _: () = { fn g() where tenure::doctor::Phrase: std::convert::From<&'static tenure::error::NodeError> {} fn f() { g(); } };
 /* error::NodeError: From */ const _: () = { fn g() where tenure::error::NodeErrors: std::convert::From<tenure::error::NodeError> {} fn f() { g(); } };
 /* error::NodeError: Send */ const _: () = { fn g() where tenure::error::NodeError: std::marker::Send {} fn f() { g(); } };
 /* error::NodeError: Sync */ const _: () = { fn g() where tenure::error::NodeError: std::marker::Sync {} fn f() { g(); } };
@@ -1865,6 +1911,24 @@
 /* error::TtlError: Send */ const _: () = { fn g() where tenure::TtlError: std::marker::Send {} fn f() { g(); } };
 /* error::TtlError: Sync */ const _: () = { fn g() where tenure::TtlError: std::marker::Sync {} fn f() { g(); } };
 /* error::TtlError: Unpin */ const _: () = { fn g() where tenure::TtlError: std::marker::Unpin {} fn f() { g(); } };
+/* error::UpdateError: Debug */ const _: () = { fn g() where tenure::error::UpdateError: std::fmt::Debug {} fn f() { g(); } };
+/* error::UpdateError: Display */ const _: () = { fn g() where tenure::error::UpdateError: std::fmt::Display {} fn f() { g(); } };
+/* error::UpdateError: Error */ const _: () = { fn g() where tenure::error::UpdateError: std::error::Error {} fn f() { g(); } };
+/* error::UpdateError: From */ const _: () = { fn g() where tenure::error::UpdateError: std::convert::From<tenure::error::AcquireError> {} fn f() { g(); } };
+/* error::UpdateError: From */ const _: () = { fn g() where tenure::error::UpdateError: std::convert::From<tenure::error::GuardError> {} fn f() { g(); } };
+/* error::UpdateError: Send */ const _: () = { fn g() where tenure::error::UpdateError: std::marker::Send {} fn f() { g(); } };
+/* error::UpdateError: Sync */ const _: () = { fn g() where tenure::error::UpdateError: std::marker::Sync {} fn f() { g(); } };
+/* error::UpdateError: Unpin */ const _: () = { fn g() where tenure::error::UpdateError: std::marker::Unpin {} fn f() { g(); } };
+/* error::UpdateError::Acquire */ const _: () = { fn f(x: tenure::error::UpdateError) { if let tenure::error::UpdateError::Acquire { .. } = x {} } };
+/* error::UpdateError::Acquire can be built */ const _: () = { fn f(x0: tenure::error::AcquireError) -> tenure::error::UpdateError { tenure::error::UpdateError::Acquire(x0) } };
+/* error::UpdateError::Acquire::0 */ const _: () = { fn f(x: tenure::error::UpdateError) { if let tenure::error::UpdateError::Acquire { 0: ref y, .. } = x { let _: &tenure::error::AcquireError = y; } } };
+/* error::UpdateError::Data */ const _: () = { fn f(x: tenure::error::UpdateError) { if let tenure::error::UpdateError::Data { .. } = x {} } };
+/* error::UpdateError::Data can be built */ const _: () = { fn f(x0: tenure::error::GuardError) -> tenure::error::UpdateError { tenure::error::UpdateError::Data(x0) } };
+/* error::UpdateError::Data::0 */ const _: () = { fn f(x: tenure::error::UpdateError) { if let tenure::error::UpdateError::Data { 0: ref y, .. } = x { let _: &tenure::error::GuardError = y; } } };
+/* error::UpdateError::Failed */ const _: () = { fn f(x: tenure::error::UpdateError) { if let tenure::error::UpdateError::Failed { .. } = x {} } };
+/* error::UpdateError::Failed can be built */ const _: () = { fn f(x0: std::boxed::Box<(dyn std::error::Error + std::marker::Send + std::marker::Sync)>) -> tenure::error::UpdateError { tenure::error::UpdateError::Failed(x0) } };
+/* error::UpdateError::Failed::0 */ const _: () = { fn f(x: tenure::error::UpdateError) { if let tenure::error::UpdateError::Failed { 0: ref y, .. } = x { let _: &std::boxed::Box<(dyn std::error::Error + std::marker::Send + std::marker::Sync)> = y; } } };
+/* error::UpdateError::kind */ const _: () = { const fn f(x0: &tenure::error::UpdateError) { let y: std::option::Option<tenure::error::ErrorKind> = tenure::error::UpdateError::kind(x0); std::mem::forget(y); } };
 /* error::WorkError: Debug */ const _: () = { fn g() where tenure::error::WorkError: std::fmt::Debug {} fn f() { g(); } };
 /* error::WorkError: Display */ const _: () = { fn g() where tenure::error::WorkError: std::fmt::Display {} fn f() { g(); } };
 /* error::WorkError: Error */ const _: () = { fn g() where tenure::error::WorkError: std::error::Error {} fn f() { g(); } };

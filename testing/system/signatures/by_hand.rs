@@ -226,6 +226,23 @@ fn reads_can_be_spawned(data: Data, keys: Vec<String>) {
     });
 }
 
+macro_rules! updates_can_be_spawned {
+    ($handle:ty) => {
+        const _: () = {
+            fn update(handle: $handle, keys: Vec<String>) {
+                tokio::spawn(async move {
+                    let reads = keys.iter().map(|key| cmd("GET", key));
+                    let decide = async |counts: Vec<i64>| Ok((vec![cmd("DEL", "a")], counts.len()));
+                    handle.update(reads, decide).await
+                });
+            }
+        };
+    };
+}
+
+updates_can_be_spawned!(tenure::Lock);
+updates_can_be_spawned!(tenure::LockSet);
+
 /// Checks the tuple of these types, and each shorter one.
 macro_rules! tuples {
     () => {};

@@ -30,7 +30,7 @@ pub(crate) fn write_module(
                 if snippet.contains("\npackage ") {
                     programs += 1;
                     write(&module.join(format!("{language}{programs}/main.go")), &snippet)?;
-                } else if !snippet.contains(FOR_FRAMEWORKS) {
+                } else {
                     declarations.push_str(&snippet);
                 }
             }
@@ -80,28 +80,14 @@ const MANUALS: [(&str, &str); 2] = [("english", "docs"), ("chinese", "docs/zh-CN
 /// Today's pages whose Go is compiled here. That of the page on jobs runs in `testing/go`.
 pub(crate) const PAGES: [&str; 3] = ["go.md", "leader.md", "shares.md"];
 
-/// Marks a snippet in the last release's manual that needs other frameworks. The suite `stacks` has
-/// them, and runs that code.
-const FOR_FRAMEWORKS: &str = "func openForGoZero(";
-
 /// The packages that declarations may use, by their names.
-const IMPORTS: [(&str, &str); 18] = [
-    ("atomic", "sync/atomic"),
+const IMPORTS: [(&str, &str); 8] = [
     ("context", "context"),
     ("errors", "errors"),
-    ("gocron", "github.com/go-co-op/gocron/v2"),
     ("gorm", "gorm.io/gorm"),
-    ("http", "net/http"),
-    ("log", "log"),
     ("miniredis", "github.com/alicebob/miniredis/v2"),
-    ("net", "net"),
-    ("os", "os"),
     ("redis", "github.com/redis/go-redis/v9"),
-    ("signal", "os/signal"),
-    ("sql", "database/sql"),
-    ("syscall", "syscall"),
     ("tenure", "example.com/tenure"),
-    ("tenurecron", "example.com/tenure/gocron"),
     ("testing", "testing"),
     ("time", "time"),
 ];
@@ -121,8 +107,8 @@ mod tests {
 
     #[test]
     fn only_the_packages_in_use_are_imported() {
-        let file = with_imports("// It takes time. See go.os.\nvar a *tenurecron.Locker\n");
+        let file = with_imports("// It takes time. See go.redis.\nvar a *miniredis.Miniredis\n");
         let imports: Vec<_> = file.lines().filter(|line| line.starts_with("import")).collect();
-        assert_eq!(imports, ["import tenurecron \"example.com/tenure/gocron\""]);
+        assert_eq!(imports, ["import miniredis \"github.com/alicebob/miniredis/v2\""]);
     }
 }

@@ -4,8 +4,8 @@ use std::path::PathBuf;
 
 use tenure_testkit::workspace_dir;
 
-/// The commit of 0.2.0.
-pub(crate) const COMMIT: &str = "3d12bdc6";
+/// The commit of 0.2.1.
+pub(crate) const COMMIT: &str = "a5d9d573";
 
 /// Where its sources and its programs are kept between runs.
 pub(super) fn dir() -> PathBuf {

@@ -12,13 +12,12 @@ pub(super) fn programs(source: &Path) -> String {
         let text = fs::read_to_string(&page).expect("read a page");
         add(&mut module, &page, blocks(text.lines(), |tag| tag.starts_with("rust")));
     }
-    // The manual links to these programs. Release 0.2.0 prints them, and has no such directory.
-    let examples = source.join("examples/rust");
-    if examples.is_dir() {
-        for file in files_below(&examples, "rs") {
-            let program = fs::read_to_string(&file).expect("read an example");
-            add(&mut module, &file, vec![program]);
-        }
+    // The manual links to these programs.
+    let mut linked = files_below(&source.join("examples/rust"), "rs");
+    linked.push(source.join("crates/tenure/tests/it/documents/recipes/printed.rs"));
+    for file in linked {
+        let program = fs::read_to_string(&file).expect("read an example");
+        add(&mut module, &file, vec![program]);
     }
     for file in files_below(&source.join("crates/tenure/src"), "rs") {
         add(&mut module, &file, documented_in(&file));

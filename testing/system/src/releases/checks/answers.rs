@@ -11,7 +11,7 @@ use crate::releases::versions::Versions;
 
 /// Each script gets an empty directory, and a new server with the keys `hash`,
 /// `foreign` and `damaged`. `THREE` names a quorum, `GUARDED` a server with the password `secret`,
-/// and `NOWHERE` no server.
+/// `NO_STREAMS` a server whose user may not use streams, and `NOWHERE` no server.
 const SCRIPTS: &[&str] = &[
     "tenure run --report 1 k -- true",
     "tenure run --report 1 k -- sh -c 'exit 3'",
@@ -83,6 +83,8 @@ const SCRIPTS: &[&str] = &[
     "tenure list --json foreign",
     // The first trial lock creates a fence key while `fence_keys` is being counted.
     "tenure doctor >/dev/null; tenure doctor --json",
+    // The report has a note.
+    "export TENURE_SERVERS=$NO_STREAMS; tenure doctor >/dev/null; tenure doctor --json",
     "once() { tenure once --report 1 --label ann --cron $1 --tz UTC k -- printenv TENURE_PERIOD; }
      once @yearly; tenure status --json k; tenure list --json k; once @monthly",
     // Only the job's host knows its zone.
@@ -158,7 +160,16 @@ fn run(versions: &Versions, tool: &Tool, script: &str) -> Ran {
     let guarded = || Server::builder(ServerKind::Redis70).password("secret").start();
     let guarded = script.contains("$GUARDED").then(guarded);
     shell.envs(guarded.iter().map(|server| ("GUARDED", server.url())));
+    let restricted = script.contains("$NO_STREAMS").then(server_without_streams);
+    shell.envs(restricted.iter().map(|server| ("NO_STREAMS", server.url())));
     Ran::of(&mut shell)
+}
+
+fn server_without_streams() -> Server {
+    let server = Server::start(ServerKind::Redis70);
+    let reply = server.cmd(&["ACL", "SETUSER", "default", "-@stream"]);
+    assert!(reply.is_ok(), "{reply:?}");
+    server
 }
 
 /// The exit codes in the release's manual page.
