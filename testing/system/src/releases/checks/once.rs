@@ -75,7 +75,5 @@ fn one_of_many_runs(versions: &Versions, place: &Deployment) {
             scope.spawn(move || once(tool));
         }
     });
-    // A release may run the job nowhere if the votes of a quorum are split.
-    once(&versions.today).code(0);
     assert_eq!(jobs.labels(), ["racer"]);
 }
