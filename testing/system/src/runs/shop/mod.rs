@@ -1,8 +1,8 @@
 //! A sale under faults: processes in Rust, Python, Go and Node.js sell from one stock under one
 //! lock, and the books must agree afterwards. The control uses the lock alone, and must show damage.
 //!
-//! In Redis, each guarded seller takes turns between `run` and `update`, and the last release's Go
-//! client sells beside them.
+//! In Redis, each guarded seller takes turns between `run` and `update`. So does the last release's
+//! Go client, which sells beside them.
 
 mod books;
 mod faults;
@@ -200,12 +200,12 @@ impl Case {
         }
     }
 
-    /// As in the arguments of the seller in this language.
-    fn mode_of(&self, language: Language) -> &'static str {
+    /// As in the arguments of a seller.
+    fn sellers_mode(&self) -> &'static str {
         if !self.is_guarded() {
             return "lock_alone";
         }
-        if self.has_updates() && language != Language::ReleasedGo { "mixed" } else { "guarded" }
+        if self.has_updates() { "mixed" } else { "guarded" }
     }
 
     fn mode(&self) -> &'static str {
@@ -318,7 +318,7 @@ impl<'a> Shop<'a> {
             let tap = has_tap.then(|| Tap::to(port));
             let ours = tap.as_ref().map_or(port, Tap::port);
             let tapped = |url: &str| url.replace(&format!(":{port}"), &format!(":{ours}"));
-            let mode = case.mode_of(language);
+            let mode = case.sellers_mode();
             // In Redis, guarded calls go to the lock's address, so that must be the tap's too.
             Seller::hire(language, [&tapped(&locks), &tapped(&data), mode], seller::TTL, tap)
         };

@@ -92,8 +92,7 @@ fn interrupt_before_the_reply_arrives(
     seller.wait_for_a_sale();
 }
 
-/// The last release's engine in Rust waits among the sellers, whose finishes may send it their
-/// invitation and the lock.
+/// The last release's engine in Rust waits among the sellers, whose finishes may hand it the lock.
 fn hand_over_to_released_command(shop: &Shop<'_>, seller: &Seller) {
     let released = Tool::new(releases::LAST, releases::command().expect("the release's command"));
     let mut command = released.command(&shop.site.servers.url());
