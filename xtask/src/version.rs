@@ -44,6 +44,9 @@ pub(crate) fn outdated(sources: &[SourceFile], version: &str) -> Result<Vec<Sour
         for before in places {
             text = replace_versions(&text, before, version);
         }
+        if source.path == PRINTS_REQUIREMENT {
+            text = replace_requirement(&text, version);
+        }
         if text != source.text {
             changed.push(SourceFile { path: source.path.clone(), text });
         }
@@ -51,14 +54,21 @@ pub(crate) fn outdated(sources: &[SourceFile], version: &str) -> Result<Vec<Sour
     Ok(changed)
 }
 
+/// The first two numbers of the next release. Cargo takes each series for incompatible with others.
+const SERIES: &str = "0.3";
+
+/// The version that the manifests keep until the first release of [`SERIES`].
+const BEFORE_SERIES: &str = "0.2.1";
+
 fn check_series(version: &str) -> Result<(), String> {
-    let patch = version.strip_prefix("0.2.").and_then(|patch| patch.parse::<u32>().ok());
-    if patch.is_some_and(|patch| format!("0.2.{patch}") == version) {
+    let patch = version.rsplit_once('.').and_then(|(_, patch)| patch.parse::<u32>().ok());
+    let is_in_series = patch.is_some_and(|patch| format!("{SERIES}.{patch}") == version);
+    if is_in_series || version == BEFORE_SERIES {
         return Ok(());
     }
     Err(format!(
-        "the version {version:?} is not 0.2.N. Users' manifests ask for 0.2.0, and cargo accepts \
-         only 0.2.N for that."
+        "the version {version:?} is not {SERIES}.N. Users' manifests ask for one series, and cargo \
+         accepts no other, so a new series needs an upgrade step."
     ))
 }
 
@@ -104,6 +114,21 @@ fn replace_versions(text: &str, before: &str, version: &str) -> String {
     replaced
 }
 
+/// The file whose API docs show a user's manifest.
+const PRINTS_REQUIREMENT: &str = "crates/tenure/src/testing.rs";
+
+/// Makes the manifest in `text` ask for the series of `version`.
+fn replace_requirement(text: &str, version: &str) -> String {
+    const BEFORE: &str = "tenure = { version = \"";
+    let replaced = || {
+        let (series, _) = version.rsplit_once('.')?;
+        let (head, rest) = text.split_once(BEFORE)?;
+        let (_, tail) = rest.split_once('"')?;
+        Some(format!("{head}{BEFORE}{series}\"{tail}"))
+    };
+    replaced().unwrap_or_else(|| text.to_owned())
+}
+
 /// The rest of a text that begins with three numbers, separated by dots.
 fn after_version(text: &str) -> Option<&str> {
     let mut rest = text;
@@ -117,7 +142,9 @@ fn after_version(text: &str) -> Option<&str> {
 
 #[cfg(test)]
 mod tests {
-    use super::{check_series, outdated, replace_versions};
+    use super::{
+        PRINTS_REQUIREMENT, check_series, outdated, replace_requirement, replace_versions,
+    };
     use crate::files;
 
     #[test]
@@ -129,24 +156,34 @@ mod tests {
 
     #[test]
     fn a_version_that_breaks_users_or_package_managers_is_refused() {
-        assert_eq!(check_series("0.2.10"), Ok(()));
-        for bad in ["", "0.1.9", "0.3.0", "v0.2.2", "0.2", "0.2.02", "0.2.+2", "0.2.2-rc1"] {
+        for good in ["0.2.1", "0.3.0", "0.3.10"] {
+            assert_eq!(check_series(good), Ok(()));
+        }
+        for bad in ["", "0.2.2", "0.4.0", "v0.3.2", "0.3", "0.3.02", "0.3.+2", "0.3.2-rc1"] {
             assert!(check_series(bad).is_err(), "{bad}");
         }
     }
 
     #[test]
     fn a_new_version_reaches_the_lock_files_of_other_workspaces_but_not_the_figures() {
-        let changed = outdated(&files::sources().unwrap(), "0.2.999").unwrap();
+        let changed = outdated(&files::sources().unwrap(), "0.3.999").unwrap();
         let has = |path: &str| changed.iter().any(|source| source.path == path);
         assert!(has("examples/service/Cargo.lock") && has("testing/drivers/seller/Cargo.lock"));
         assert!(!has("docs/contributing/benchmarks.md") && !has("examples/service/Cargo.toml"));
     }
 
     #[test]
+    fn a_new_series_reaches_the_manifest_in_the_api_docs() {
+        let sources = files::sources().unwrap();
+        let docs = sources.iter().find(|source| source.path == PRINTS_REQUIREMENT).unwrap();
+        let replaced = replace_requirement(&docs.text, "7.8.9");
+        assert!(replaced.contains("tenure = { version = \"7.8\", features"), "{replaced}");
+    }
+
+    #[test]
     fn a_file_in_which_the_version_cannot_be_found_is_an_error() {
         let mut sources = files::sources().unwrap();
         sources.retain(|source| source.path != "go/gocron/go.mod");
-        assert!(outdated(&sources, "0.2.1").unwrap_err().starts_with("go/gocron/go.mod"));
+        assert!(outdated(&sources, "0.3.0").unwrap_err().starts_with("go/gocron/go.mod"));
     }
 }
