@@ -63,6 +63,7 @@ impl Eviction {
             self.rise_ends = now + RISE_LASTS;
         }
         self.count = count.map(|count| (count, now));
+        self.check_state(now);
     }
 
     /// Whether this count shows an eviction within the last minute.
@@ -78,6 +79,29 @@ impl Eviction {
     /// Records that a look has met a transient error, such as `BUSY`. The last look stays in force.
     pub fn record_failed_look(&mut self, now: Timestamp) {
         self.next_look = Some(now + RETRY_PAUSE);
+        self.check_state(now);
+    }
+
+    /// Checks, in debug builds, what holds after any look.
+    fn check_state(&self, now: Timestamp) {
+        if self.policy.is_none() {
+            debug_assert!(
+                self.pressure(now).is_none() && !self.has_evicted(),
+                "a server that cannot evict is trusted"
+            );
+            return;
+        }
+        debug_assert!(self.is_look_due(now, true), "a job's record is read behind a fresh look");
+        debug_assert!(
+            self.is_look_due(now + LOOK_INTERVAL, false),
+            "only a further look can begin or end a refusal"
+        );
+        if !self.has_evicted() {
+            debug_assert!(
+                matches!(self.pressure(now), None | Some(Pressure::Rising)),
+                "a full server is trusted until it evicts a key"
+            );
+        }
     }
 
     /// The policy by which the server evicts keys; `None` if it evicts none, or does not say so.

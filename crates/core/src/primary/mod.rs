@@ -11,6 +11,7 @@
 //! `testing/models/src/counting.rs` searches this code for lost writes. Go has the same rule, and
 //! both clients run the cases in `testing/replicas`.
 
+mod invariants;
 mod look;
 mod server_info;
 #[cfg(test)]
@@ -235,6 +236,19 @@ impl Primary {
         look: &Look,
         witness: impl Fn() -> Witness,
     ) -> Actions {
+        let before = self.snapshot(now);
+        let actions = self.apply_greeting(now, server, look, witness);
+        self.check_look(now, before, &actions);
+        actions
+    }
+
+    fn apply_greeting(
+        &mut self,
+        now: Timestamp,
+        server: &ServerInfo,
+        look: &Look,
+        witness: impl Fn() -> Witness,
+    ) -> Actions {
         let listing = Listing::read(look.reply.text());
         if self.address.is_replaced(now, &listing) {
             return Actions { refuse: true, ..Actions::default() };
@@ -243,10 +257,10 @@ impl Primary {
         let run_id = server.id().filter(|_| listing.role != Role::Replica);
         let earlier = run_id.and_then(|run_id| self.run_id.replace(Arc::clone(run_id)));
         if earlier.is_none() || earlier == self.run_id {
-            return self.record_look(now, look, witness);
+            return self.apply_look(now, look, witness);
         }
         self.address.forget_count();
-        let mut actions = self.record_look(now, look, witness);
+        let mut actions = self.apply_look(now, look, witness);
         // After a departure, no `WAIT` may reveal the former primary. Otherwise the address may also
         // be that of a proxy with several servers.
         if self.address.is_checked() {
@@ -264,6 +278,18 @@ impl Primary {
 
     /// Records a look that has followed no `WAIT`.
     pub fn record_look(
+        &mut self,
+        now: Timestamp,
+        look: &Look,
+        witness: impl Fn() -> Witness,
+    ) -> Actions {
+        let before = self.snapshot(now);
+        let actions = self.apply_look(now, look, witness);
+        self.check_look(now, before, &actions);
+        actions
+    }
+
+    fn apply_look(
         &mut self,
         now: Timestamp,
         look: &Look,
@@ -373,11 +399,13 @@ impl Primary {
         look: Option<&Look>,
         witness: impl Fn() -> Witness,
     ) -> (Verdict, Actions) {
+        let before = self.snapshot(now);
         let (verdict, actions) = match self.listing_behind(now, wait, look) {
             Some(listing) => self.judge_by(now, wait, &listing, witness),
             None => (Verdict::Lagging, Actions::default()),
         };
         self.is_failing = verdict != Verdict::Confirmed;
+        self.check_verdict(now, before, verdict, &actions);
         (verdict, actions)
     }
 

@@ -95,6 +95,11 @@ impl Name {
         Self { ip: follower.ip.to_owned(), port: follower.port.to_owned(), rank: follower.rank }
     }
 
+    /// Whether this is an address from `INFO`, and no placeholder.
+    pub(super) fn is_address(&self) -> bool {
+        *self != Self::default() && self.ip != UNNAMED
+    }
+
     pub(super) fn is(&self, follower: &Follower<'_>) -> bool {
         self.ip == follower.ip && self.port == follower.port && self.rank == follower.rank
     }

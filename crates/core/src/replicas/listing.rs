@@ -135,6 +135,11 @@ impl<'a> Listing<'a> {
         self.followers.get(..level).unwrap_or_default()
     }
 
+    /// How many followers have acknowledged more than this one.
+    pub(super) fn ahead_of(&self, follower: &Follower<'_>) -> usize {
+        self.followers.iter().filter(|other| other.offset > follower.offset).count()
+    }
+
     /// How often a replica has left this server, by its reply to `INFO commandstats`. Each one calls
     /// `PSYNC` when it connects, while a backup calls `SYNC`. `CONFIG RESETSTAT` can make the result
     /// negative.
@@ -170,7 +175,7 @@ pub(super) const UNNAMED: &str = "?";
 const TOOL_PORT: &str = "0";
 
 /// Bounds what a proxy's answer to `WAIT` can allocate.
-const MOST_UNNAMED: usize = 64;
+pub(crate) const MOST_UNNAMED: usize = 64;
 
 /// The silence from which a replica is no longer heard. The server rounds to whole seconds, so a
 /// healthy one shows 0 or 1.

@@ -38,6 +38,7 @@
 
 mod address;
 mod counted;
+mod invariants;
 mod listing;
 mod witness;
 
@@ -45,7 +46,7 @@ use std::{mem, time::Duration};
 
 pub(crate) use self::{
     address::Address,
-    listing::{Listing, Role},
+    listing::{Listing, MOST_UNNAMED, Role},
 };
 use self::{counted::Counted, listing::Follower};
 pub use self::{counted::Name, witness::Witness};
@@ -288,6 +289,22 @@ impl Replicas {
 
     /// Judges a `WAIT` by the look that has followed it on its connection.
     pub(crate) fn judge(
+        &mut self,
+        now: Timestamp,
+        wait: Wait,
+        listing: &Listing<'_>,
+        witness: impl Fn() -> Witness,
+    ) -> (Verdict, Option<Warning>) {
+        let before = cfg!(debug_assertions).then(|| self.counted.clone());
+        let (verdict, warning) = self.apply_wait(now, wait, listing, witness);
+        if let Some(before) = before {
+            self.check_verdict(wait, listing, verdict);
+            self.check_given_up(now, wait, &before, warning.as_ref());
+        }
+        (verdict, warning)
+    }
+
+    fn apply_wait(
         &mut self,
         now: Timestamp,
         wait: Wait,
