@@ -259,6 +259,26 @@ impl Attempt {
         } else {
             self.give_up_if_certain(granted);
         }
+        self.check_decision(now);
+    }
+
+    /// Checks, in debug builds, that the votes justify the outcome, or the lack of one.
+    fn check_decision(&self, now: Timestamp) {
+        let nodes = self.quorum.nodes();
+        debug_assert!(self.rounds <= MAX_ROUNDS, "the rounds of confirmations are bounded");
+        match self.outcome {
+            None => debug_assert!(now < self.latest, "an attempt ends when a grant is too late"),
+            Some(Outcome::Acquired(fencing_token)) => {
+                debug_assert!(2 * self.having(fencing_token) > nodes, "two grants share a node");
+                debug_assert!(now < self.latest, "a grant leaves the minimum validity");
+                debug_assert!(self.seen >= Some(fencing_token), "the next proposal is larger");
+            }
+            Some(Outcome::Held(_)) => debug_assert!(
+                2 * self.count(|node| node.refusal().is_some()) >= nodes,
+                "only refusals that rule out a majority show a held lock"
+            ),
+            Some(Outcome::Unknown { .. } | Outcome::TooLate) => {}
+        }
     }
 
     /// The fencing token that a majority had while this attempt held the lock there.

@@ -125,6 +125,7 @@ impl LeaseState {
         } else if now >= self.hold_until() {
             self.lose(LossReason::MaxHold);
         }
+        self.check_held(now);
     }
 
     /// Whether to send a renewal now. If so, it counts as in flight until its answer is passed in.
@@ -162,9 +163,12 @@ impl LeaseState {
         if self.lost.is_some() {
             return;
         }
+        let earlier_deadline = self.deadline;
         self.failing = false;
         self.deadline = self.deadline.max(sent + ttl.validity());
         self.renew_at = self.renewal_after(sent);
+        debug_assert!(self.deadline >= earlier_deadline, "the deadline never moves back");
+        debug_assert!(self.renew_at <= self.lost_at(), "the next renewal precedes the loss");
     }
 
     /// Records a renewal that was not answered. It is repeated after a twelfth of the validity, or
@@ -248,6 +252,7 @@ impl LeaseState {
     /// clock is therefore held again, as if it had been renewed at `sent`.
     pub fn handle_proved(&mut self, now: Timestamp, sent: Timestamp) {
         self.handle_time(now);
+        let was_final = cfg!(debug_assertions) && self.final_loss(now).is_some();
         let ends = sent + self.settings.ttl.validity();
         let is_soon_enough = now < ends.before(loss_margin(self.settings.ttl));
         if is_soon_enough && self.final_loss(now).is_none() {
@@ -255,11 +260,22 @@ impl LeaseState {
             self.deadline = self.deadline.max(ends);
         }
         self.handle_renewed(now, sent);
+        debug_assert!(!was_final || self.lost.is_some(), "only an expiry can be undone");
     }
 
     /// Records the loss of the lease. The first reason stays.
     pub fn lose(&mut self, reason: LossReason) {
         self.lost.get_or_insert_with(|| Box::new(reason));
+    }
+
+    /// Checks, in debug builds, a lease that still counts as held at `now`.
+    fn check_held(&self, now: Timestamp) {
+        if self.lost.is_some() {
+            return;
+        }
+        let end = self.deadline.min(self.hold_until());
+        debug_assert!(now < end, "no lease is held beyond its validity or its maximum hold");
+        debug_assert!(self.poll_timeout() <= end, "the caller wakes in time to report the loss");
     }
 
     fn lost_at(&self) -> Timestamp {

@@ -58,6 +58,7 @@ impl Row {
             group.insert((LIMITS + u64::from(share.limit()), format!("<{token}").into_bytes()));
             group.insert((end_score(at, ttl_ms), token.into()));
         });
+        debug_assert!(self.permits_in_use() <= self.least_limit(), "no share exceeds a limit");
     }
 
     /// Removes a share.
@@ -100,6 +101,16 @@ impl Row {
             stored.ends_ms = Some(at.ttl_ms + ttl_ms);
         }
         Some(ttl_ms)
+    }
+
+    /// Whether the lock's key lasts as long as all shares. True unless a group holds the lock.
+    pub(super) fn covers_shares(&self, at: NodeTime) -> bool {
+        if !self.is_shared() {
+            return true;
+        }
+        let Some((latest, _)) = self.live_shares(at).next_back() else { return true };
+        let ends_ms = self.lock.as_ref().and_then(|lock| lock.ends_ms);
+        ends_ms.is_none_or(|ends_ms| ends_ms >= latest - ENDS)
     }
 
     /// The slots of a share, in the order of its permits.

@@ -3,6 +3,7 @@
 mod fencing_tokens;
 mod glance;
 mod group;
+mod invariants;
 mod others;
 mod overload;
 mod question;
@@ -119,6 +120,21 @@ impl Row {
         op: &Op,
     ) -> (Reply, Vec<Notification>) {
         self.expire(at);
+        let before = cfg!(debug_assertions).then(|| self.snapshot(at, op));
+        let (reply, sent) = self.carry_out(most, at, present, op);
+        if let Some(before) = before {
+            self.check_op(at, &before, op, &reply, &sent);
+        }
+        (reply, sent)
+    }
+
+    fn carry_out(
+        &mut self,
+        most: usize,
+        at: NodeTime,
+        present: &dyn Fn(&Channel) -> bool,
+        op: &Op,
+    ) -> (Reply, Vec<Notification>) {
         let policy = op.policy();
         let Policy { retention, .. } = policy;
         let mut outbox = Outbox { most, policy, present, sent: Vec::new() };

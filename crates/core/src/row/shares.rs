@@ -175,6 +175,7 @@ impl Row {
         if let Some((ttl_ms, retention)) = self.cover(at).zip(retention) {
             raise(self.fence.as_mut(), at, ttl_ms + retention.as_millis());
         }
+        debug_assert!(self.covers_shares(at), "a renewed share ends before its group's lock");
         answers
     }
 
@@ -379,7 +380,7 @@ impl Row {
         }
     }
 
-    fn has_value(&self, value: &str) -> bool {
+    pub(super) fn has_value(&self, value: &str) -> bool {
         matches!(&self.lock, Some(Stored { value: StoredValue::Bytes(its), .. })
             if its == value.as_bytes())
     }
