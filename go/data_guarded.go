@@ -174,8 +174,8 @@ func (l leases) admitCommit(ctx context.Context, route dataRoute, call *wire.Gua
 	return confirmer, nil
 }
 
-// delivery is the outcome of sending a commit, before the replicas have confirmed it.
-type delivery struct {
+// commitOutcome is the result of sending a commit, before the replicas have confirmed it.
+type commitOutcome struct {
 	reply any
 	err   error
 	// confirmer asks the replicas of the primary at which the commit has run.
@@ -185,8 +185,8 @@ type delivery struct {
 }
 
 // deliverCommit sends an admitted commit. The caller must pass the outcome to [leases.confirmCommit].
-func (l leases) deliverCommit(ctx context.Context, route dataRoute, call *wire.GuardedCall, confirmer transport.Confirmer) delivery {
-	delivered := delivery{confirmer: confirmer, receiptEnd: clock.Now().Add(wire.ReceiptTTL)}
+func (l leases) deliverCommit(ctx context.Context, route dataRoute, call *wire.GuardedCall, confirmer transport.Confirmer) commitOutcome {
+	delivered := commitOutcome{confirmer: confirmer, receiptEnd: clock.Now().Add(wire.ReceiptTTL)}
 	delivered.reply, delivered.err = l.send(ctx, route, call)
 	// Over its own connections, the transport knows better where the commit has run.
 	if committed, isOwn := delivered.reply.(transport.Committed); isOwn {
@@ -197,7 +197,7 @@ func (l leases) deliverCommit(ctx context.Context, route dataRoute, call *wire.G
 }
 
 // confirmCommit has the replicas confirm a commit that was sent, and returns the error for its caller, or nil.
-func (l leases) confirmCommit(ctx context.Context, route dataRoute, call *wire.GuardedCall, delivered delivery) error {
+func (l leases) confirmCommit(ctx context.Context, route dataRoute, call *wire.GuardedCall, delivered commitOutcome) error {
 	err := delivered.err
 	if clock.Until(delivered.receiptEnd) <= 0 && transport.OutcomeOf(err) != transport.NotSent {
 		return l.failure(committing, errMaybeApplied, fmt.Errorf(
