@@ -17,6 +17,10 @@ pub const CROWD_TIMEOUTS: u32 = 8;
 /// prolongs an overload.
 pub const MAX_SPREAD: Duration = Duration::from_secs(5);
 
+/// The upper bound of a [`head_start`]. Its largest factor is the natural logarithm of 2^16, which is
+/// just below 11.1.
+pub const MAX_HEAD_START: Duration = Duration::from_millis(MAX_SPREAD.as_secs() * 11_100);
+
 /// The first hex digits of the lock token of a caller that can wait long. Such a caller gets no
 /// head start: neither when it joins the queue, nor later when another caller joins behind it.
 pub(crate) const PATIENT: &str = "ffff";
@@ -46,7 +50,9 @@ impl Timeouts {
 #[must_use]
 pub fn head_start(spread: Duration, random: u64) -> Duration {
     let [.., high, low] = random.to_be_bytes();
-    spread.min(MAX_SPREAD).mul_f64(multiple(u16::from_be_bytes([high, low])))
+    let head_start = spread.min(MAX_SPREAD).mul_f64(multiple(u16::from_be_bytes([high, low])));
+    debug_assert!(head_start <= MAX_HEAD_START, "a patient caller outlasts every head start");
+    head_start
 }
 
 /// Returns the head start that a node draws for this lock token when the mean head start is

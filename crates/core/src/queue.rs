@@ -309,6 +309,9 @@ pub(crate) const TOMBSTONE_MS: u64 = 60_000;
 /// How much longer the queue's key lives than the lock's: longer than any waiter's pause.
 pub(crate) const QUEUE_EXTRA_MS: u64 = 90_000;
 
+// The tombstones expire with the queue's key.
+const _: () = assert!(QUEUE_EXTRA_MS >= TOMBSTONE_MS);
+
 /// A placeholder lock token for all clients of other libraries. It marks their place in the queue,
 /// and is reported as the holder while the lock is left free for them. No client has this token.
 pub(crate) const OTHERS: &str =
@@ -335,6 +338,7 @@ pub(crate) const MAX_REST_US: u64 = 2_000_000;
 /// The shortest time until the lock is next left free for other libraries, if no waiter saw them
 /// take it the last time.
 pub(crate) const MIN_REST_US: u64 = 100_000;
+const _: () = assert!(MIN_REST_US <= MAX_REST_US);
 
 /// How long a queue must be busy before the lock is left free for other libraries, if none has been
 /// seen using it. These pauses cost the queue 1.5 % of its time.

@@ -87,6 +87,9 @@ impl Ttl {
     }
 }
 
+const _: () = assert!(Ttl::MIN_TTL.get().as_millis() == Ttl::MIN.as_millis());
+const _: () = assert!(Ttl::MIN_RENEWED.as_millis() >= Ttl::MIN.as_millis());
+
 /// The allowance for clocks that run at different rates: 1 % of the TTL, rounded up, plus 2 ms.
 ///
 /// If both clocks run within ±r of the true rate, the allowance must be 2r of the TTL. So 1 %

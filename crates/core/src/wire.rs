@@ -13,6 +13,12 @@ use crate::{
 /// themselves.
 pub const OTHERS: &str = crate::queue::OTHERS;
 
+/// How long a lock is left free for the clients of other libraries.
+pub const TURN_OF_OTHERS: Duration = Duration::from_millis(crate::queue::TURN_MS);
+
+/// How long a node remembers that a lock token was released.
+pub const TOMBSTONE_LIFETIME: Duration = Duration::from_millis(crate::queue::TOMBSTONE_MS);
+
 /// The key of a lock's fencing counter, in the lock's Cluster slot if possible.
 #[must_use]
 pub fn fence_key(lock: &LockKey) -> Vec<u8> {

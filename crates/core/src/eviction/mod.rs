@@ -145,10 +145,14 @@ const LOOK_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The pause after a look that has failed, which is that before any other feature is tried again.
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
+const _: () = assert!(RETRY_PAUSE.as_millis() < LOOK_INTERVAL.as_millis());
 
 /// How long a rise of the count refuses locks. It exceeds the default TTLs, so a holder whose key
 /// was evicted has noticed by then.
-const RISE_LASTS: Duration = Duration::from_secs(60);
+pub const RISE_LASTS: Duration = Duration::from_secs(60);
+
+// A rise shows only between two looks that are at most this far apart.
+const _: () = assert!(RISE_LASTS.as_millis() > LOOK_INTERVAL.as_millis());
 
 /// How far from its scheduled time a start is on time: the resolution of cron.
 const ON_TIME_US: u64 = 60_000_000;

@@ -467,4 +467,4 @@ impl Primary {
 /// A call with a shorter wait still succeeds afterwards, unless it is cancelled or its Go context
 /// ends. Renewals, releases and commits are not delayed. Nor is anything once the server reports
 /// two seconds of uptime, so a failover to a replica has no delay.
-const RESTART_GRACE: Duration = Duration::from_secs(1);
+pub const RESTART_GRACE: Duration = Duration::from_secs(1);

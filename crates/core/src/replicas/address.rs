@@ -121,5 +121,7 @@ impl Address {
 /// A check goes with a look, and looks are at most a second apart. So each of the first seconds has
 /// one.
 const SHORTEST_PAUSE: Duration = Duration::from_millis(500);
+const _: () = assert!(SHORTEST_PAUSE.as_millis() < LOOK_INTERVAL.as_millis());
 
 const LONGEST_PAUSE: Duration = Duration::from_secs(10);
+const _: () = assert!(LONGEST_PAUSE.as_millis() >= SHORTEST_PAUSE.as_millis());

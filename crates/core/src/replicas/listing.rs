@@ -2,6 +2,7 @@
 
 use std::{cmp::Reverse, time::Duration};
 
+use super::LOOK_INTERVAL;
 use crate::info;
 
 /// What a reply to `INFO` shows of replication.
@@ -180,3 +181,4 @@ pub(crate) const MOST_UNNAMED: usize = 64;
 /// The silence from which a replica is no longer heard. The server rounds to whole seconds, so a
 /// healthy one shows 0 or 1.
 const SILENT_FROM: Duration = Duration::from_secs(2);
+const _: () = assert!(SILENT_FROM.as_millis() > LOOK_INTERVAL.as_millis());

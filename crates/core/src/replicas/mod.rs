@@ -483,6 +483,10 @@ const LOOK_INTERVAL: Duration = Duration::from_secs(1);
 /// learn of a manual failover, and a lease with the default TTL survives it.
 const PATIENCE: Duration = Duration::from_secs(3);
 
+// Calls are repeated until a replica is given up, and the usual time between looks is no gap.
+const _: () = assert!(PATIENCE.as_millis() < Replicas::REPEAT_FOR.as_millis());
+const _: () = assert!(PATIENCE.as_millis() > LOOK_INTERVAL.as_millis());
+
 /// How long a silent replica may still be promoted. It outlasts the default detection of Sentinel
 /// (30 s) and of a cluster (15 s), with the election that follows.
 const LONGEST_ELECTION: Duration = Duration::from_secs(40);

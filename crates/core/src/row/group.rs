@@ -10,6 +10,7 @@ pub(super) const LIMITS: u64 = 10_000_000_000;
 
 /// The base of the scores that store each share's expiry time, in milliseconds.
 pub(super) const ENDS: u64 = 20_000_000_000;
+const _: () = assert!(ENDS > LIMITS + u32::MAX as u64);
 
 /// The longest TTL of a share, so that scripts can compute its end exactly.
 const MAX_SHARE_MS: u64 = 4_000_000_000_000_000;

@@ -6,7 +6,9 @@ use std::time::Duration;
 use super::{NodeTime, Row};
 use crate::{
     Timeouts, Token,
-    overload::{CROWD_TIMEOUTS, MAX_SPREAD, PATIENT, first_digits, millis, multiple},
+    overload::{
+        CROWD_TIMEOUTS, MAX_HEAD_START, MAX_SPREAD, PATIENT, first_digits, millis, multiple,
+    },
     queue::{DRAWS, OTHERS, OVERLOAD, TOMBSTONES, WASTED},
 };
 
@@ -18,6 +20,7 @@ const WASTED_IN_A_ROW: u64 = 3;
 /// How far in the future the score of `DRAWS` is set. That member is removed like an old tombstone,
 /// and must outlive every ticket with a head start.
 const DRAWS_MS: u64 = 160_000;
+const _: () = assert!(DRAWS_MS as u128 > MAX_SPREAD.as_millis() + MAX_HEAD_START.as_millis());
 
 impl Row {
     /// Returns the mean head start of a new waiter; `None` unless the lock is overloaded.

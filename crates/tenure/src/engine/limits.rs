@@ -5,6 +5,7 @@ use std::{sync::Arc, time::Duration};
 use tenure_core::{Ttl, Waiting, loss_margin};
 
 use super::request::AcquireRequest;
+pub(super) use crate::node::MAX_LIMIT;
 use crate::{
     clock,
     error::{NodeError, NodeErrorKind},
@@ -151,9 +152,8 @@ const MAX_VOTE: Duration = Duration::from_secs(1);
 
 /// The shortest computed time limit. With less, a busy machine would time out on a healthy server.
 pub(super) const MIN_LIMIT: Duration = Duration::from_millis(50);
-
-/// The usual upper bound of a time limit: more than any healthy server takes for a script.
-pub(super) const MAX_LIMIT: Duration = Duration::from_secs(2);
+const _: () = assert!(MIN_LIMIT.as_millis() <= MAX_VOTE.as_millis());
+const _: () = assert!(MIN_LIMIT.as_millis() <= MAX_LIMIT.as_millis());
 
 /// How many round trips a time limit allows for, since round trips vary. TCP allows for the mean
 /// plus four deviations (RFC 6298).
@@ -166,6 +166,7 @@ const UNMEASURED: Duration = Duration::from_millis(500);
 /// The minimum limit of the last attempt of a wait. A healthy server on a busy machine answers
 /// within it, and a silent one delays the caller only a little.
 pub(super) const LAST_TRY: Duration = Duration::from_millis(250);
+const _: () = assert!(LAST_TRY.as_millis() < MAX_LIMIT.as_millis());
 
 /// How long a call waits for the other nodes once a majority has answered: a round trip to another
 /// continent.

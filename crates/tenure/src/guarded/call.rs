@@ -16,7 +16,7 @@ use crate::{
     engine::{Command, ops},
     error::{GuardError, without_full_stop},
     guard::Lease,
-    node::{DataReply, DataRequest, denies_key},
+    node::{DataReply, DataRequest, MAX_LIMIT, denies_key},
 };
 
 /// The keys and arguments of a guarded read or commit, with the methods that interpret its reply.
@@ -267,11 +267,12 @@ fn refuses_scripts(error: &str) -> bool {
 
 /// The shortest time limit of a call: a Redis client may need seconds to reconnect, however short
 /// the TTL is.
-const MIN_TIME_LIMIT: Duration = Duration::from_secs(5);
+pub(super) const MIN_TIME_LIMIT: Duration = Duration::from_secs(5);
 
 /// How long a call is retried while its slot migrates. The lock's own requests are retried for the
 /// same time, and most migrations take only milliseconds.
 const MIGRATION_TIMEOUT: Duration = Duration::from_secs(2);
+const _: () = assert!(MIGRATION_TIMEOUT.as_millis() == MAX_LIMIT.as_millis());
 
 const SCRIPTS: &str = "read and commit need a server that runs their Lua script; at Alibaba Cloud, \
                        set script_check_enable to 0";

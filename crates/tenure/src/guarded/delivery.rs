@@ -5,7 +5,7 @@ use std::{error::Error as _, time::Duration};
 use tenure_core::{Backoff, Shown, Timestamp, script::Answer};
 
 use super::{
-    call::{GuardedCall, code_and_error_text},
+    call::{GuardedCall, MIN_TIME_LIMIT, code_and_error_text},
     confirmer::{Carrier, Confirmer},
     leases::{invalid, unavailable},
     receipt::CommitReceipt,
@@ -14,7 +14,7 @@ use crate::{
     clock,
     engine::{Command, Engine},
     error::{GuardError, NodeError, NodeErrorKind},
-    node::{DataAttempt, DataReply, MAX_DATA_SIZE},
+    node::{DataAttempt, DataReply, LATEST_ARRIVAL, MAX_DATA_SIZE},
     platform::random,
 };
 
@@ -218,6 +218,7 @@ impl<'a> Delivery<'a> {
 /// How long the first attempt waits for a connection that sends nothing. It leaves time for two
 /// more attempts within the shortest time limit of a call.
 const FIRST_SILENCE_LIMIT: Duration = Duration::from_secs(1);
+const _: () = assert!(3 * FIRST_SILENCE_LIMIT.as_millis() <= MIN_TIME_LIMIT.as_millis());
 
 /// How long a call is retried while the server is at its client limit. It outlasts a burst of short
 /// connections. Over TLS, a server at its `maxclients` does not give that reason, so a call is then
@@ -228,3 +229,6 @@ const CLIENT_LIMIT_TIMEOUT: Duration = Duration::from_secs(1);
 /// after an outage the data is reachable as soon as the locks are.
 const MIN_PAUSE: Duration = Duration::from_millis(5);
 const MAX_PAUSE: Duration = Duration::from_millis(250);
+
+// The last copy of a commit has half of its receipt's TTL to arrive.
+const _: () = assert!(CommitReceipt::TTL.as_millis() / 2 >= LATEST_ARRIVAL.as_millis());

@@ -2,7 +2,7 @@
 
 use std::{sync::LazyLock, time::Duration};
 
-use tenure_core::{OtherLibraries, Retention, Wait};
+use tenure_core::{OtherLibraries, Retention, Wait, eviction::RISE_LASTS, replicas::Replicas};
 
 use crate::event::Class;
 #[cfg(doc)]
@@ -304,6 +304,11 @@ static DEFAULT_CLASS: LazyLock<Class> = LazyLock::new(|| "default".into());
 /// The default TTL, which is how long others wait if the holder crashes. It leaves enough time to
 /// restart the server.
 const DEFAULT_TTL: Duration = Duration::from_secs(10);
+
+// A lease has two thirds left at its renewal, which must outlast the wait for a failing replica.
+// After an eviction, new locks are refused until such a lease has ended.
+const _: () = assert!(2 * DEFAULT_TTL.as_millis() / 3 > Replicas::REPEAT_FOR.as_millis());
+const _: () = assert!(DEFAULT_TTL.as_millis() < RISE_LASTS.as_millis());
 
 /// Whether a lease is renewed in the background.
 ///

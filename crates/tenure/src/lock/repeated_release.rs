@@ -6,7 +6,7 @@ use std::time::Duration;
 use tenure_core::LossReason;
 
 use super::run::unless;
-use crate::{clock, engine::Command, error::ReleaseError, guard::Lease};
+use crate::{clock, engine::Command, error::ReleaseError, guard::Lease, node::MAX_LIMIT};
 
 impl Lease {
     /// Waits for the release that the guard has already begun, until it is confirmed or the key's
@@ -52,3 +52,4 @@ impl Lease {
 
 /// How long a repeated release waits: as long as the first one waits for its answer.
 const MAX_WAIT: Duration = Duration::from_secs(2);
+const _: () = assert!(MAX_WAIT.as_millis() == MAX_LIMIT.as_millis());

@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use tenure_core::{HolderLabel, LeaseSettings, LockKey, Policy, Retention, Ttl, Wait, loss_margin};
+use tenure_core::{
+    HolderLabel, LeaseSettings, LockKey, Policy, Retention, Ttl, Wait, eviction::RISE_LASTS,
+    loss_margin,
+};
 
 use super::{LockOptions, Renewal};
 use crate::{
@@ -131,6 +134,7 @@ impl LockOptions {
 /// The default of [`LockOptions::max_ttl`]. The default TTLs of the `tenure` command do not exceed
 /// it.
 const DEFAULT_MAX_TTL: Duration = Duration::from_secs(30);
+const _: () = assert!(DEFAULT_MAX_TTL.as_millis() < RISE_LASTS.as_millis());
 const MAX_TTL: Duration = Duration::from_millis(Ttl::MAX_MS);
 
 fn setting<T>(

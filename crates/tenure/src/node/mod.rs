@@ -48,6 +48,7 @@ use std::{fmt, future::ready, pin::Pin, rc::Rc, sync::Arc, time::Duration};
 use tenure_core::{
     LockKey, Op, Reply,
     topology::{HostPort, SlotMap},
+    wire,
 };
 
 use crate::{
@@ -269,3 +270,7 @@ pub(crate) fn open(
 /// The longest time that a command may sit in the buffers of a dead connection, or of a frozen
 /// server.
 pub(crate) const LATEST_ARRIVAL: Duration = Duration::from_secs(60);
+const _: () = assert!(LATEST_ARRIVAL.as_millis() <= wire::TOMBSTONE_LIFETIME.as_millis());
+
+/// The usual upper bound of a request's time limit: more than any healthy server takes for a script.
+pub(crate) const MAX_LIMIT: Duration = Duration::from_secs(2);

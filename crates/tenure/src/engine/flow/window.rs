@@ -21,7 +21,10 @@ use std::{
 use tenure_core::Timestamp;
 
 use super::Flow;
-use crate::clock::{self, Timers};
+use crate::{
+    clock::{self, Timers},
+    engine::limits,
+};
 
 #[derive(Debug)]
 pub(super) struct Window {
@@ -242,6 +245,7 @@ const MAX_GROWTH: usize = 8;
 /// The queueing delay that is tolerated in addition to one round trip. It is less than half of the
 /// shortest time limit of a renewal.
 const MAX_QUEUEING: Duration = Duration::from_millis(20);
+const _: () = assert!(2 * MAX_QUEUEING.as_millis() < limits::MIN_LIMIT.as_millis());
 
 /// How long answers must stay slow, even at the smallest limit, before their latency becomes the
 /// new baseline. By then this client's own requests cannot be the cause.

@@ -464,6 +464,7 @@ const MAX_SLEEP: Duration = Duration::from_millis(500);
 /// sleeps of at most `MAX_SLEEP`, this detects every freeze as long as `PROVISIONAL_TTL`, the time
 /// that a waiter usually has to confirm a hand-over.
 const OVERSLEPT: Duration = Duration::from_millis(300);
+const _: () = assert!(MAX_SLEEP.as_millis() + OVERSLEPT.as_millis() < PROVISIONAL_TTL.as_millis());
 
 #[cfg(test)]
 mod tests {

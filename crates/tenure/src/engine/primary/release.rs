@@ -253,6 +253,7 @@ impl PrimaryProtocol {
 /// How long after leaving a lock free for other libraries to check whether it has a holder again.
 /// By then, the time reserved for those libraries is over.
 const LEFT_FREE_CHECK: Duration = Duration::from_millis(400);
+const _: () = assert!(LEFT_FREE_CHECK.as_millis() > wire::TURN_OF_OTHERS.as_millis());
 
 /// The longest time that `serve_queue` goes on. Each request removes dead waiters, so the loop ends
 /// by itself unless the server misbehaves.

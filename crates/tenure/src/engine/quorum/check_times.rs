@@ -51,4 +51,4 @@ impl CheckTimes {
 
 /// The shortest pause before a check. By then a rival attempt has undone its keys, and most leases
 /// are already released, so their missing keys need not be restored.
-const FIRST_PAUSE: Duration = Duration::from_millis(25);
+pub(super) const FIRST_PAUSE: Duration = Duration::from_millis(25);

@@ -11,7 +11,10 @@ use std::{rc::Rc, time::Duration};
 
 use tenure_core::{FencingToken, LockKey, NodeId, Op, Timestamp, Ttl};
 
-use super::{QuorumLease, QuorumProtocol, check_times::CheckTimes};
+use super::{
+    QuorumLease, QuorumProtocol,
+    check_times::{CheckTimes, FIRST_PAUSE},
+};
 use crate::{
     clock,
     engine::{
@@ -190,3 +193,6 @@ impl QuorumProtocol {
 /// The longest time by which a check is sent early to join a batch. It is less than the shortest
 /// pause between checks.
 const MAX_AHEAD: Duration = Duration::from_millis(10);
+
+// The jitter may halve a pause.
+const _: () = assert!(MAX_AHEAD.as_millis() < FIRST_PAUSE.as_millis() / 2);

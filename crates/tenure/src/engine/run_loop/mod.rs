@@ -407,3 +407,4 @@ const RECORD_PAUSE: Duration = Duration::from_millis(50);
 /// How long a release waits for the withdrawal of a start. It is half of the time for which closing
 /// the client waits, so that the release is still sent if the server's replies are delayed.
 const WITHDRAWAL_LIMIT: Duration = Duration::from_secs(1);
+const _: () = assert!(2 * WITHDRAWAL_LIMIT.as_millis() <= MAX_LIMIT.as_millis());

@@ -14,6 +14,7 @@ use crate::{
     error::{AcquireError, ConfigError, FailedStep, InspectError, NoQuorum, NodeError, NodeErrors},
     guard::LockGuard,
     lock::{Lock, period::KEEP_RUN},
+    node::MAX_LIMIT,
 };
 
 impl Lock {
@@ -214,3 +215,4 @@ const MAX_OUTAGE: Duration = Duration::from_secs(10);
 /// How long the engine takes for a write that fails: it repeats the request for two seconds, and the
 /// last one may take as long to time out.
 const MAX_TRY: Duration = Duration::from_secs(4);
+const _: () = assert!(MAX_TRY.as_millis() >= 2 * MAX_LIMIT.as_millis());

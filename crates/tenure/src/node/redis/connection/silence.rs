@@ -226,6 +226,9 @@ const MAX_CHECK_TIMEOUT: Duration = Duration::from_millis(500);
 /// many waiters the client has.
 pub(super) const WAITER_HEARTBEAT: Duration = Duration::from_secs(1);
 
+// A dead connection delays a waiter by less than two seconds.
+const _: () = assert!(WAITER_HEARTBEAT.as_millis() + MAX_CHECK_TIMEOUT.as_millis() < 2_000);
+
 /// The heartbeat interval while only holders expect notifications, and so how long they may miss a
 /// change of their key. Every request restarts it, so with the default TTL one heartbeat lies
 /// between two renewals.

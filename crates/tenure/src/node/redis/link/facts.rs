@@ -19,7 +19,10 @@ use crate::{
     event,
     node::{
         ServerInstance,
-        redis::{handshake::Opening, socket::History},
+        redis::{
+            handshake::Opening,
+            socket::{CONNECT_LIMIT, History},
+        },
     },
     report::Level,
 };
@@ -328,6 +331,9 @@ impl ServerFacts {
 /// feature this often. It is longer than an attempt to connect, so during an outage each error is
 /// replaced before it expires.
 pub(in crate::node::redis) const LIFETIME: Duration = Duration::from_secs(5);
+
+// An attempt to connect has that limit twice: to connect, and for the first answers.
+const _: () = assert!(LIFETIME.as_millis() > 2 * CONNECT_LIMIT.as_millis());
 
 /// The pause before a feature is tried again after a retryable error. It is about the polling
 /// interval of a waiter without notifications.

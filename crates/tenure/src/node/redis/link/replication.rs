@@ -249,3 +249,4 @@ const MIN_LIMIT: Duration = Duration::from_millis(10);
 
 /// The longest timeout of `WAIT`, which also delays the next batch.
 const MAX_LIMIT: Duration = Duration::from_secs(1);
+const _: () = assert!(0 < MIN_LIMIT.as_millis() && MIN_LIMIT.as_millis() <= MAX_LIMIT.as_millis());

@@ -13,7 +13,10 @@ use tenure_core::topology::HostPort;
 use crate::{
     address::{ServerAddress, Topology},
     clock,
-    node::redis::{handle::LinkHandle, link::LinkCommand, request::LinkId},
+    node::{
+        MAX_LIMIT,
+        redis::{handle::LinkHandle, link::LinkCommand, request::LinkId},
+    },
     runtime::task,
 };
 
@@ -113,3 +116,4 @@ async fn hang_up_later(link: Rc<LinkHandle>) {
 
 /// How long a retired link keeps its connection. It is longer than a request's usual time limit.
 const RETIREMENT: Duration = Duration::from_secs(3);
+const _: () = assert!(RETIREMENT.as_millis() > MAX_LIMIT.as_millis());

@@ -3,19 +3,22 @@
 
 use std::{future::poll_fn, pin::pin, rc::Rc, task::Context, time::Duration};
 
-use tenure_core::Backoff;
+use tenure_core::{Backoff, primary::RESTART_GRACE};
 
 use super::RedisNode;
 use crate::{
     clock,
     error::{NodeError, Remedy},
     event,
-    node::redis::{
-        connection,
-        handle::LinkHandle,
-        link::{ConnectionEnd, LIFETIME, Link, LinkCommand, SETTLED},
-        resp::Decoder,
-        socket::Socket,
+    node::{
+        MAX_LIMIT,
+        redis::{
+            connection,
+            handle::LinkHandle,
+            link::{ConnectionEnd, LIFETIME, Link, LinkCommand, SETTLED},
+            resp::Decoder,
+            socket::Socket,
+        },
     },
     platform::random,
 };
@@ -125,6 +128,10 @@ const MIN_PAUSE: Duration = Duration::from_millis(5);
 /// outage is noticed soon.
 const MAX_PAUSE: Duration = Duration::from_millis(250);
 
+// With the longest jitter, a holder still notices a restart within half of the grace for that.
+const _: () = assert!(3 * MAX_PAUSE.as_millis() / 2 <= RESTART_GRACE.as_millis() / 2);
+
 /// How long to wait for a new slot map after a failure to connect. It is enough to skip a few dead
 /// nodes, and less than a request's usual time limit.
 const MAP_LIMIT: Duration = Duration::from_millis(500);
+const _: () = assert!(MAP_LIMIT.as_millis() < MAX_LIMIT.as_millis());

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use crate::node::MAX_LIMIT;
+
 /// The time between two topology requests of an idle client.
 pub(super) const IDLE_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -31,6 +33,7 @@ pub(super) const ROUND_TIMEOUT: Duration = Duration::from_millis(400);
 /// The longest time that requests wait for a topology refresh while no cluster node or sentinel
 /// answers. It is half of a request's usual time limit.
 pub(super) const MAX_HOLD: Duration = Duration::from_secs(1);
+const _: () = assert!(2 * MAX_HOLD.as_millis() <= MAX_LIMIT.as_millis());
 
 /// A discovered server is forgotten once no cluster node or sentinel has named it for this long.
 pub(super) const FORGET_AFTER: Duration = Duration::from_secs(600);

@@ -435,6 +435,7 @@ const FAILOVER_TIME: Duration = Duration::from_secs(30);
 /// address. It is longer than a cluster with the default settings takes to replace nodes that are
 /// cut off.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(60);
+const _: () = assert!(GIVE_UP_AFTER.as_millis() > FAILOVER_TIME.as_millis());
 
 /// The most discovered nodes, not counting seeds, that one round asks. If they do not answer, the
 /// next round asks others.
