@@ -16,7 +16,8 @@ use tenure_core::{
 };
 
 use super::{
-    request::{DataReply, QueuedAttempt, out_of_step, read_reply},
+    attempt::QueuedAttempt,
+    reply::{DataReply, out_of_step, read_reply},
     standbys::{Bell, Standby},
 };
 use crate::{

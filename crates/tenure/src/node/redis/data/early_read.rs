@@ -5,7 +5,7 @@ use std::time::Duration;
 use tenure_core::{Token, script::EARLY_READ};
 use tokio::sync::oneshot;
 
-use super::request::{DataAttempt, DataReply, DataRequest};
+use super::{attempt::DataAttempt, reply::DataReply, request::DataRequest};
 use crate::{
     clock,
     error::NodeError,

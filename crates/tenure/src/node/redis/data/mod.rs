@@ -16,11 +16,13 @@
 //!   It then has a connection to itself, but never the pool's only one.
 //! * Nothing is resent here that may have run: the caller decides that.
 
+mod attempt;
 mod connection;
 mod early_read;
 mod pool;
+mod reply;
 mod request;
 mod standbys;
 
 pub(super) use self::pool::{DataPool, Place};
-pub(crate) use self::request::{DataAttempt, DataReply, DataRequest};
+pub(crate) use self::{attempt::DataAttempt, reply::DataReply, request::DataRequest};

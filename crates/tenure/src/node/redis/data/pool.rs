@@ -11,9 +11,10 @@ use tenure_core::{FencingToken, Token};
 use tokio::sync::{Notify, oneshot};
 
 use super::{
+    attempt::{DataAttempt, QueuedAttempt},
     connection::{DataConnection, Exchanged},
     early_read,
-    request::{DataAttempt, DataReply, QueuedAttempt},
+    reply::DataReply,
     standbys::{Bell, Standby, Standbys},
 };
 use crate::{

@@ -11,7 +11,7 @@ use std::{
 use bytes::BytesMut;
 use tenure_core::{FencingToken, LockKey, Timestamp, wire};
 
-use super::request::QueuedAttempt;
+use super::attempt::QueuedAttempt;
 use crate::{clock, node::redis::resp};
 
 /// The stream to which a finish adds the fencing token of its hand-over, and the last one that
