@@ -29,9 +29,8 @@
 //!   first, and a mismatch closes the connection.
 //! * `NOSCRIPT` in a pipeline reorders requests. So a connection sends each script in full the
 //!   first time. After `SCRIPT FLUSH`, it does not resend a request whose caller has gone.
-//! * Valkey 9.0 and 9.1 can leave a command unprocessed that follows `WAIT` or `XREAD`, if its bytes
-//!   arrive in two parts (valkey-io/valkey#4531). Further input makes it go on. So a connection that
-//!   has the blocking command's reply, but not the next one, sends a *prompt*.
+//! * Valkey 9.0 before 9.0.6, and 9.1 before 9.1.2, can leave a command unprocessed that follows
+//!   `WAIT` or `XREAD`. So a connection sends further input if that reply is late (`prompt.rs`).
 //! * A server may evict a script at any time. So before the program exits, it waits for the answer
 //!   to any release that was sent by its SHA-1, in case it must be resent.
 //!
@@ -117,6 +116,7 @@ mod handshake;
 mod link;
 mod plain_connection;
 mod primary;
+mod prompt;
 mod request;
 mod resp;
 mod routed;

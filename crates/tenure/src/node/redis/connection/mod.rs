@@ -15,11 +15,12 @@ use self::silence::{HOLDER_HEARTBEAT, Silence, SilenceWatch, WAITER_HEARTBEAT};
 use super::{
     credentials::LoginRenewal,
     handle::LinkHandle,
-    link::{ConnectionEnd, OpenLink},
+    link::{ConnectionEnd, Link, OpenLink},
+    prompt,
     socket::{self, CONNECT_LIMIT, Socket},
 };
 use crate::{
-    clock,
+    clock::{self, TimeLimit},
     error::{NodeError, NodeErrorKind},
     runtime::busy_poll,
 };
@@ -33,6 +34,7 @@ pub(super) async fn serve(link: &Rc<LinkHandle>, socket: Socket) -> ConnectionEn
         silence: SilenceWatch::new(&socket),
         socket,
         listener: None,
+        prompt_timer: None,
     };
     let mut error = connection.until_over().await;
     let socket = connection.socket;
@@ -50,6 +52,8 @@ struct Connection<'a> {
     silence: SilenceWatch,
     /// The future that serves the second connection, on which notifications arrive in RESP2.
     listener: Option<Pin<Box<dyn Future<Output = ()>>>>,
+    /// Fires when a prompt is due. `Some` only while the server may need one.
+    prompt_timer: Option<TimeLimit>,
 }
 
 impl Connection<'_> {
@@ -93,6 +97,7 @@ impl Connection<'_> {
             // Read first, so that no op is written to a connection that has already ended.
             let has_read = self.read(cx, &mut budget)?;
             self.poll_listener(cx)?;
+            self.poll_prompt(cx)?;
             let has_written = match self.write(cx) {
                 Ok(has_written) => has_written,
                 Err(error) => {
@@ -179,6 +184,21 @@ impl Connection<'_> {
         }
         self.listener = None;
         self.link.drive_open(|open| open.end_listening())
+    }
+
+    /// Prompts a server that is late with the reply behind that of a `WAIT`.
+    fn poll_prompt(&mut self, cx: &mut Context<'_>) -> Result<(), NodeError> {
+        if !self.link.read(Link::may_need_prompt) {
+            self.prompt_timer = None;
+            return Ok(());
+        }
+        let timers = &self.link.context.timers;
+        let timer = self.prompt_timer.get_or_insert_with(|| timers.time_limit(prompt::due_time()));
+        if Pin::new(timer).poll(cx).is_pending() {
+            return Ok(());
+        }
+        self.prompt_timer = None;
+        self.link.drive_open(|open| open.write_prompt())
     }
 
     /// Fails if the connection has died silently. While only notifications are expected, a periodic

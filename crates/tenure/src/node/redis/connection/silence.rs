@@ -21,6 +21,7 @@ use crate::{
         handle::LinkHandle,
         link::{Link, LinkCommand},
         plain_connection::{Pipeline, PlainConnection},
+        prompt,
         socket::{self, CONNECT_LIMIT, Socket},
     },
 };
@@ -215,6 +216,9 @@ fn round_trip(link: &LinkHandle) -> Duration {
 /// The shortest silence after which a reply can count as late. Healthy servers on the same
 /// continent answer sooner.
 const MIN_SILENCE: Duration = Duration::from_millis(40);
+
+// A stalled server is prompted before its silence counts against the connection.
+const _: () = assert!(MIN_SILENCE.as_millis() > prompt::DELAY.as_millis());
 
 /// The silence after which a reply counts as late, however distant its deadline. It lets TCP resend
 /// a lost packet. Even with the heartbeat interval added, a dead connection delays a waiter by less

@@ -28,7 +28,8 @@ use crate::{
         credentials::LoggedIn,
         plain_connection::PlainConnection,
         primary::{KnownPrimary, look},
-        resp::{self, Incoming},
+        prompt,
+        resp::Incoming,
         server::Server,
         socket::{self, History, Socket},
     },
@@ -189,7 +190,7 @@ impl DataConnection {
         count: usize,
     ) -> Result<Option<Vec<Incoming>>, NodeError> {
         let timers = Rc::clone(&self.context.timers);
-        let prompt_at = clock::now() + PROMPT_AFTER;
+        let prompt_at = prompt::due_time();
         let mut has_prompted = false;
         let mut replies = Vec::new();
         while replies.len() < count + usize::from(has_prompted) {
@@ -202,7 +203,7 @@ impl DataConnection {
                 Some(Some(incoming)) => replies.push(incoming),
                 Some(None) => return Ok(None),
                 None => {
-                    resp::encode(&mut transfer.out, resp::PROMPT);
+                    prompt::write(&mut transfer.out);
                     has_prompted = true;
                 }
             }
@@ -313,9 +314,6 @@ fn poll_transfer(
 /// The timeout of `WAIT`. It is short because `WAIT` blocks its connection. If the replicas need
 /// longer, a separate step confirms the commit by its receipt.
 const WAIT_LIMIT: Duration = Duration::from_millis(100);
-
-/// How long the replies behind that of a blocking command may take. They usually arrive with it.
-const PROMPT_AFTER: Duration = Duration::from_millis(5);
 
 /// The number of bytes to transfer before yielding to renewals and timers, as on a link.
 const MAX_TURN: usize = 64 * 1_024;

@@ -11,13 +11,14 @@ use std::{mem, time::Duration};
 
 use tenure_core::{LockKey, Op, Recorded, RenewalAnswer, Reply, primary::LookReply, wire};
 
-use super::{Course, Expected, LinkEvent, OpenLink};
+use super::{Course, Expected, Link, LinkEvent, OpenLink};
 use crate::{
     error::{NodeError, NodeErrorKind},
     node::redis::{
         fault,
         handshake::Hello,
         primary::{Judgement, OpenWait},
+        prompt,
         request::Request,
         resp::{self, Incoming},
     },
@@ -51,14 +52,22 @@ impl Replication {
     }
 }
 
+impl Link {
+    /// Whether the server has answered a `WAIT`, but not the look behind it, and no later command
+    /// would make it go on. A demoted server is sent nothing more.
+    pub(in crate::node::redis) fn may_need_prompt(&self) -> bool {
+        let Some(session) = &self.session else { return false };
+        let mut expected = session.in_flight.iter();
+        let lacks_look = matches!(expected.next(), Some(Expected::Confirmers));
+        lacks_look && expected.next().is_none() && session.replication.demotion.is_none()
+    }
+}
+
 impl OpenLink<'_> {
     /// Writes all queued requests, followed by one `WAIT`, once the last batch is answered.
     pub(super) fn write_acknowledged(&mut self) {
-        if !self.session.greeting.is_over() {
+        if !self.session.greeting.is_over() || self.session.replication.is_waiting() {
             return;
-        }
-        if self.session.replication.is_waiting() {
-            return self.prompt_for_look();
         }
         let mut batch = mem::take(&mut self.link.queue);
         batch.retain(|request| !request.is_pointless());
@@ -80,16 +89,9 @@ impl OpenLink<'_> {
         self.session.replication.unacknowledged.wait = Some(wait);
     }
 
-    /// Prompts a server that has answered a `WAIT`, but not the look behind it. Those replies usually
-    /// arrive together.
-    fn prompt_for_look(&mut self) {
-        let mut expected = self.session.in_flight.iter();
-        let lacks_look = matches!(expected.next(), Some(Expected::Confirmers));
-        if lacks_look && expected.next().is_none() {
-            drop(expected);
-            resp::encode(&mut self.session.out, resp::PROMPT);
-            self.session.in_flight.push(Expected::Prompt);
-        }
+    pub(in crate::node::redis) fn write_prompt(&mut self) {
+        prompt::write(&mut self.session.out);
+        self.session.in_flight.push(Expected::Prompt);
     }
 
     /// Asks whether the server is still a primary. A demoted one keeps its connections, and with

@@ -11,9 +11,6 @@ pub(super) use self::decoder::{Decoder, lossy};
 /// copies them.
 pub(crate) const MAX_DATA_SIZE: usize = 32 << 20;
 
-/// The command that makes a stalled server go on. It changes nothing, and is answered at once.
-pub(super) const PROMPT: &[&[u8]] = &[b"WAIT", b"0", b"1"];
-
 /// A message from a server.
 #[derive(Debug)]
 pub(super) enum Incoming {
