@@ -1,17 +1,13 @@
 package connect
 
 import (
-	"context"
 	"log/slog"
-	"net"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9"
-
-	"example.com/tenure/internal/panics"
 )
 
 // Settings say how to connect. They are the same for all servers of a client.
@@ -44,7 +40,8 @@ type Connector struct {
 
 // endpoint is what the links to one address have in common.
 type endpoint struct {
-	options redis.Options
+	connector *Connector
+	options   redis.Options
 	// hooks runs the user's go-redis hooks. It is nil if the user has none.
 	hooks *sharedHooks
 	// lastLogin has the last credentials from the provider that the server has accepted, and not refused since.
@@ -74,40 +71,6 @@ func (c *Connector) WasDeferred() bool { return c.wasDeferred.Load() }
 
 // HasHooks reports whether the user's hooks see the commands.
 func (c *Connector) HasHooks() bool { return len(c.settings.Hooks) > 0 }
-
-// NewLink returns a link to this address, which connects only with its first command.
-func (c *Connector) NewLink(address string) *Link {
-	l := &Link{connector: c, endpoint: c.endpointAt(address)}
-	l.lifetime, l.end = context.WithCancel(context.Background())
-	options := l.endpoint.options
-	if options.Dialer == nil {
-		options.Dialer = dialerWith(options.TLSConfig)
-	}
-	dial := options.Dialer
-	options.Dialer = func(ctx context.Context, network, address string) (_ net.Conn, err error) {
-		defer panics.Catch("the Dialer", &err)
-		return dial(ctx, network, address)
-	}
-	if options.StreamingCredentialsProvider != nil {
-		l.stream = &stream{link: l, provider: options.StreamingCredentialsProvider}
-		options.StreamingCredentialsProvider = nil
-	}
-	if provide := l.provider(); provide != nil {
-		options.CredentialsProviderContext = func(ctx context.Context) (string, string, error) {
-			return l.credentialsFrom(ctx, provide)
-		}
-	}
-	options.OnConnect = l.finishLogin
-	// Clear the name, or go-redis would send CLIENT SETNAME, which needs a permission. finishLogin sets the name
-	// instead.
-	options.ClientName = ""
-	l.server = redis.NewClient(&options)
-	if l.endpoint.hooks != nil {
-		l.server.AddHook(l.endpoint.hooks)
-	}
-	l.server.AddHook(witness{link: l})
-	return l
-}
 
 // endpointAt returns the endpoint of an address, which it creates on demand. Creating it calls the user's NewClient and
 // hook functions, so that happens once for each address, and outside the mutex.
@@ -139,7 +102,7 @@ func (c *Connector) newEndpoint(address string) *endpoint {
 			options.Network = "unix"
 		}
 	}
-	e := &endpoint{options: options}
+	e := &endpoint{connector: c, options: options}
 	if len(c.settings.Hooks) > 0 {
 		e.hooks = newSharedHooks(options, c.settings.Hooks)
 	}

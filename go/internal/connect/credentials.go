@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/redis/go-redis/v9"
+
 	"example.com/tenure/internal/panics"
 )
 
@@ -14,13 +16,9 @@ type credentials struct{ username, password string }
 
 type provider = func(context.Context) (username, password string, err error)
 
-// provider returns the function that has the credentials for the link's login, or nil if there is none. It prefers
-// the kinds of providers in the same order as go-redis.
-func (l *Link) provider() provider {
-	if l.stream != nil {
-		return l.stream.provide
-	}
-	options := &l.endpoint.options
+// providerIn returns the options' provider that does not stream, or nil if there is none. Like go-redis, it prefers the
+// kind that takes a context.
+func providerIn(options *redis.Options) provider {
 	if options.CredentialsProviderContext != nil || options.CredentialsProvider == nil {
 		return options.CredentialsProviderContext
 	}
@@ -31,16 +29,20 @@ func (l *Link) provider() provider {
 	}
 }
 
-// loginChoice is the credentials that one link has used.
-type loginChoice struct {
+// credentialSource chooses the credentials of one link, and shares those that work with later links to its address.
+type credentialSource struct {
+	endpoint *endpoint
+	// lifetime ends when the link is closed.
+	lifetime context.Context
+	// used has the credentials of the link's latest login. It is nil until then, and without a provider.
 	used atomic.Pointer[credentials]
 	// isReused says that the credentials come from an earlier link, since the provider was slow or has failed.
 	isReused atomic.Bool
 }
 
-// credentialsFrom returns the credentials for a login. It prefers the provider's answer. If the provider is slow or
+// choose returns the credentials for a login. It prefers the provider's answer. If the provider is slow or
 // fails, it takes the last credentials that have worked, since a lease may depend on this connection.
-func (l *Link) credentialsFrom(ctx context.Context, provide provider) (string, string, error) {
+func (s *credentialSource) choose(ctx context.Context, provide provider) (string, string, error) {
 	type outcome struct {
 		credentials
 		err error
@@ -59,24 +61,24 @@ func (l *Link) credentialsFrom(ctx context.Context, provide provider) (string, s
 		select {
 		case fresh := <-provided:
 			if fresh.err == nil {
-				l.connector.isProviderFailing.Store(false)
-				l.login.used.Store(&fresh.credentials)
+				s.endpoint.connector.isProviderFailing.Store(false)
+				s.used.Store(&fresh.credentials)
 				return fresh.username, fresh.password, nil
 			}
 			failure = fresh.err
 		case <-ctx.Done():
 			return "", "", ctx.Err()
-		case <-l.lifetime.Done():
+		case <-s.lifetime.Done():
 			return "", "", net.ErrClosed
 		case <-timeout.C:
 		}
-		if last := l.endpoint.lastLogin.Load(); last != nil {
+		if last := s.endpoint.lastLogin.Load(); last != nil {
 			// Warn once for each outage. Closing the link cancels its provider, which is no fault.
-			if failure != nil && !errors.Is(failure, context.Canceled) && !l.connector.isProviderFailing.Swap(true) {
-				l.warnOfProvider(failure)
+			if failure != nil && !errors.Is(failure, context.Canceled) && !s.endpoint.connector.isProviderFailing.Swap(true) {
+				s.warnOfProvider(failure)
 			}
-			l.login.used.Store(last)
-			l.login.isReused.Store(true)
+			s.used.Store(last)
+			s.isReused.Store(true)
 			return last.username, last.password, nil
 		}
 		if failure != nil {
@@ -86,24 +88,24 @@ func (l *Link) credentialsFrom(ctx context.Context, provide provider) (string, s
 }
 
 // warnOfProvider logs a failure of the provider, after which the link goes on with an earlier login.
-func (l *Link) warnOfProvider(cause error) {
+func (s *credentialSource) warnOfProvider(cause error) {
 	found := diagnosis{"got no new token", "check the credentials provider", renew}
-	l.connector.warn(&Failure{address: l.endpoint.options.Addr, diagnosis: found, cause: cause})
+	s.endpoint.connector.warn(&Failure{address: s.endpoint.options.Addr, diagnosis: found, cause: cause})
 }
 
-// rememberLogin saves the fresh credentials of a link that the server has admitted, for later links.
-func (l *Link) rememberLogin() {
-	if !l.login.isReused.Load() {
-		l.endpoint.lastLogin.Store(l.login.used.Load())
+// remember saves the fresh credentials of a link that the server has admitted, for later links.
+func (s *credentialSource) remember() {
+	if !s.isReused.Load() {
+		s.endpoint.lastLogin.Store(s.used.Load())
 	}
 }
 
-// forgetLogin is called after a refusal that may be due to the credentials, and discards the saved ones if this link has
+// forget is called after a refusal that may be due to the credentials, and discards the saved ones if this link has
 // used them. It reports whether the link had reused old credentials, in which case fresh ones from the provider may
 // succeed.
-func (l *Link) forgetLogin() bool {
-	l.endpoint.lastLogin.CompareAndSwap(l.login.used.Load(), nil)
-	return l.login.isReused.Load()
+func (s *credentialSource) forget() bool {
+	s.endpoint.lastLogin.CompareAndSwap(s.used.Load(), nil)
+	return s.isReused.Load()
 }
 
 // providerTimeout is how long a login waits for the provider before it reuses the last credentials. It is enough for a

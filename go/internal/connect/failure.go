@@ -75,12 +75,12 @@ func isOfLogin(err error) bool {
 
 // explain turns an error of connecting or logging in into a [Failure] with advice. It returns the error itself if that
 // says all that is known.
-func (l *Link) explain(ctx context.Context, err error) error {
+func (l *login) explain(ctx context.Context, err error) error {
 	if greeting := l.greeting.Load(); greeting != nil && isHangUp(err) {
 		err = *greeting
 	}
-	mayBlameLogin := wire.IsRefusal(err) && l.ofReply(err).remedy != wait
-	if mayBlameLogin && l.forgetLogin() && !l.hasServed.Load() {
+	mayBlameLogin := wire.IsRefusal(err) && l.endpoint.ofReply(err).remedy != wait
+	if mayBlameLogin && l.credentials.forget() && !l.hasServed.Load() {
 		return ErrReconnected
 	}
 	found, isKnown := l.diagnose(ctx, err)
@@ -89,39 +89,39 @@ func (l *Link) explain(ctx context.Context, err error) error {
 	}
 	failure := &Failure{address: l.endpoint.options.Addr, diagnosis: found, cause: err, isOfOpenLink: l.hasServed.Load()}
 	if isLoginOutage(err) || IsClientLimit(err) {
-		l.connector.wasDeferred.Store(true)
+		l.endpoint.connector.wasDeferred.Store(true)
 	}
 	if failure.remedy == renew {
-		l.connector.warn(failure)
+		l.endpoint.connector.warn(failure)
 	}
 	return failure
 }
 
-func (l *Link) diagnose(ctx context.Context, err error) (found diagnosis, isKnown bool) {
+func (l *login) diagnose(ctx context.Context, err error) (found diagnosis, isKnown bool) {
 	stage := l.stage.Load()
 	switch {
 	case stage == gettingCredentials && hasProvider(&l.endpoint.options):
 		return diagnosis{"got no login, since there are no credentials", "check the credentials provider", renew}, true
 	case stage == inOnConnect && wire.IsRefusal(err):
-		return diagnosis{"has refused a command of OnConnect", "check that function", l.ofReply(err).remedy}, true
+		return diagnosis{"has refused a command of OnConnect", "check that function", l.endpoint.ofReply(err).remedy}, true
 	case wire.IsRefusal(err):
-		return l.ofReply(err), true
+		return l.endpoint.ofReply(err), true
 	case isHangUp(err):
-		return l.ofHangUp(ctx), true
+		return l.endpoint.ofHangUp(ctx), true
 	case isTimeout(err):
 		return diagnosis{}, false
 	}
-	if found, isKnown = l.ofTLS(err); isKnown || stage != inOnConnect {
+	if found, isKnown = l.endpoint.ofTLS(err); isKnown || stage != inOnConnect {
 		return found, isKnown
 	}
 	return diagnosis{"is not used, since OnConnect has failed", "check that function", renew}, true
 }
 
-func (l *Link) ofReply(err error) diagnosis {
-	options := &l.endpoint.options
+func (e *endpoint) ofReply(err error) diagnosis {
+	options := &e.options
 	names := "Username and Password, or USER:PASSWORD@ in the URL"
 	afterDenial := correct
-	if l.connector.isForSentinels {
+	if e.connector.isForSentinels {
 		names = "SentinelUsername and SentinelPassword"
 	}
 	if hasProvider(options) {
@@ -183,15 +183,15 @@ func IsOutage(err error) bool {
 // unlessItHasWorked returns the remedy renew (keep retrying) if these settings have worked before, and otherwise
 // correct (fail at once). So a wrong setting ends a wait, but a change at the server does not. For example, client and
 // server do not get new certificates at the same moment.
-func (l *Link) unlessItHasWorked() remedy {
-	if l.connector.hasWorked.Load() {
+func (e *endpoint) unlessItHasWorked() remedy {
+	if e.connector.hasWorked.Load() {
 		return renew
 	}
 	return correct
 }
 
-func (l *Link) ofHangUp(ctx context.Context) diagnosis {
-	options := &l.endpoint.options
+func (e *endpoint) ofHangUp(ctx context.Context) diagnosis {
+	options := &e.options
 	const closed = "has closed the new connection"
 	const proxy = "be a proxy such as twemproxy, which does not accept the HELLO of go-redis"
 	if options.TLSConfig != nil {
@@ -199,15 +199,15 @@ func (l *Link) ofHangUp(ctx context.Context) diagnosis {
 	}
 	// Test whether the server expects TLS, unless plain text has been answered before: a proxy may accept both, and hang
 	// up during an outage. Skip the test with the user's own Dialer, which may already use TLS.
-	acceptsPlainText := l.connector.hasWorked.Load() || l.endpoint.hasAnswered.Load()
+	acceptsPlainText := e.connector.hasWorked.Load() || e.hasAnswered.Load()
 	if options.Dialer == nil && !acceptsPlainText && speaksTLS(ctx, options.Network, options.Addr) {
 		return diagnosis{"expects TLS at this port", "set TLSConfig, or use rediss://", correct}
 	}
 	return diagnosis{closed, "it may be down, need TLS (TLSConfig, or rediss://), or " + proxy, wait}
 }
 
-func (l *Link) ofTLS(err error) (found diagnosis, isKnown bool) {
-	remedy := l.unlessItHasWorked()
+func (e *endpoint) ofTLS(err error) (found diagnosis, isKnown bool) {
+	remedy := e.unlessItHasWorked()
 	invalid, isInvalid := errors.AsType[x509.CertificateInvalidError](err)
 	switch {
 	case errors.Is(err, errPlainAnswer) || errors.As(err, new(tls.RecordHeaderError)):

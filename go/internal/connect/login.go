@@ -1,10 +1,11 @@
 package connect
 
+// The login of a link: how far go-redis has got with it, since its errors do not tell, and the steps that tenure adds.
+
 import (
 	"context"
-	"errors"
-	"net"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -23,39 +24,68 @@ const (
 	loggedIn
 )
 
-// Hello logs in at a server for locks, and returns its reply to HELLO. It refuses a sentinel. The reply is empty if the
-// server lacks HELLO.
-//
-// The extra command, which may be nil, shares the round trip. It is left out, and gets no reply, once a server without
-// HELLO has hung up on it, as a proxy may.
-func (l *Link) Hello(ctx context.Context, extra *redis.Cmd) (*redis.Cmd, error) {
-	hello := redis.NewCmd(ctx, "hello", "2")
-	commands := []*redis.Cmd{hello}
-	if extra != nil && !l.endpoint.hangsUpOnExtra.Load() {
-		commands = append(commands, extra)
+// login is the progress of one link's login. failure.go explains its errors.
+type login struct {
+	endpoint    *endpoint
+	credentials *credentialSource
+	stage       atomic.Int32
+	// hasServed says that the server has accepted a command after the login.
+	hasServed atomic.Bool
+	// hasFailed says that the login has ended without success.
+	hasFailed atomic.Bool
+	// isWithoutHello says that the server has refused the HELLO of go-redis.
+	isWithoutHello atomic.Bool
+	// greeting is the server's error reply to the HELLO of go-redis, which go-redis itself ignores. It explains why a
+	// server hangs up in protected mode or with too many clients.
+	greeting atomic.Pointer[error]
+}
+
+// noteDial records that the link has a connection, for which go-redis next asks for credentials.
+func (l *login) noteDial() {
+	l.stage.CompareAndSwap(dialing, gettingCredentials)
+	l.watchProvider()
+}
+
+// process runs a command with the next hook of go-redis, and records the reply to the first, which is go-redis's HELLO.
+func (l *login) process(ctx context.Context, next redis.ProcessHook, command redis.Cmder) error {
+	isGreeting := l.stage.CompareAndSwap(gettingCredentials, loggingIn)
+	err := next(ctx, command)
+	if isGreeting {
+		l.noteGreeting(err)
 	}
-	if err := l.RoundTrip(ctx, commands...); err != nil {
-		if l.isWithoutHello.Load() && l.stage.Load() == loggedIn {
-			l.endpoint.hangsUpOnExtra.Store(true)
-		}
-		return nil, err
+	return err
+}
+
+func (l *login) noteGreeting(err error) {
+	if err == nil || wire.IsRefusal(err) {
+		l.endpoint.hasAnswered.Store(true)
 	}
-	fields, err := hello.Result()
-	switch {
-	case wire.ReadGreeting(fields).IsSentinel:
-		found := diagnosis{"holds no locks", "call Open with MasterName, and all sentinels in Addrs", correct}
-		return nil, &Failure{address: l.endpoint.options.Addr, diagnosis: found, cause: errSentinel}
-	case errors.As(err, new(*Failure)):
-		return nil, err
-	case wire.IsRefusal(err) && !lacksHello(err):
-		return nil, l.explain(ctx, err)
-	default:
-		l.noteSuccess()
-		return hello, nil
+	if !wire.IsRefusal(err) {
+		return
+	}
+	l.isWithoutHello.Store(true)
+	if !lacksHello(err) {
+		l.greeting.Store(new(err))
 	}
 }
 
-var errSentinel = errors.New("it is a sentinel")
+// isComplete reports whether all steps of the login have run. The server may still refuse the first command.
+func (l *login) isComplete() bool { return l.stage.Load() == loggedIn }
+
+// fail records that the login has ended without success, and returns the error for the caller.
+func (l *login) fail(ctx context.Context, err error) error {
+	l.hasFailed.Store(true)
+	return l.explain(ctx, err)
+}
+
+// noteSuccess records that the server has accepted a command.
+func (l *login) noteSuccess() {
+	if !l.hasServed.Swap(true) {
+		l.credentials.remember()
+		l.endpoint.connector.hasWorked.Store(true)
+		l.endpoint.connector.hasWarned.Store(false)
+	}
+}
 
 // lacksHello reports whether a refusal means only that HELLO is unavailable, so that the connection is usable without
 // it. Any other refusal must fail the connection: the next command would be refused too, or the server's role would go
@@ -82,9 +112,9 @@ func withoutArguments(errorText string) string {
 	return errorText
 }
 
-// finishLogin is the link's OnConnect, which go-redis calls after it has sent the password and selected the database.
+// finish is the link's OnConnect, which go-redis calls after it has sent the password and selected the database.
 // It runs the user's OnConnect, sets the client's name, and refuses a reconnection.
-func (l *Link) finishLogin(ctx context.Context, conn *redis.Conn) (err error) {
+func (l *login) finish(ctx context.Context, conn *redis.Conn) (err error) {
 	defer panics.Catch("OnConnect", &err)
 	if l.stage.Load() >= inOnConnect {
 		return ErrReconnected
@@ -121,13 +151,13 @@ func setName(ctx context.Context, conn *redis.Conn, name string) error {
 
 // watchProvider sets wasDeferred if the credentials provider is slow before the first successful login. A waiting call
 // then keeps retrying, and does not take the delay for a wrong address.
-func (l *Link) watchProvider() {
-	if !hasProvider(&l.endpoint.options) || l.connector.hasWorked.Load() {
+func (l *login) watchProvider() {
+	if !hasProvider(&l.endpoint.options) || l.endpoint.connector.hasWorked.Load() {
 		return
 	}
 	time.AfterFunc(SlowProvider, func() {
 		if l.stage.Load() == gettingCredentials && !l.hasFailed.Load() {
-			l.connector.wasDeferred.Store(true)
+			l.endpoint.connector.wasDeferred.Store(true)
 		}
 	})
 }
@@ -135,65 +165,3 @@ func (l *Link) watchProvider() {
 // SlowProvider is the time after which a credentials provider counts as slow. It is less than the time limit of any
 // attempt.
 const SlowProvider = 250 * time.Millisecond
-
-// witness is a hook that sees how far go-redis gets with the login, since its errors do not tell.
-type witness struct{ link *Link }
-
-func (w witness) DialHook(next redis.DialHook) redis.DialHook {
-	return func(ctx context.Context, network, address string) (net.Conn, error) {
-		// Refuse a second dial for a subscription. go-redis would redial before it reports the failure, while holding a
-		// mutex that Close needs. Other links refuse a second connection in finishLogin instead, since go-redis would
-		// log a failed dial for them.
-		if w.link.isForMessages.Load() && w.link.socket.Load() != nil {
-			return nil, ErrReconnected
-		}
-		conn, err := next(ctx, network, address)
-		w.link.hasDialFailed.Store(err != nil)
-		if err == nil {
-			if !w.link.isForMessages.Load() {
-				// Make the socket discard its unsent bytes when it is closed. Set that now and not in Close, since
-				// go-redis closes the socket itself when a request times out.
-				setLinger(conn, discardUnsent)
-			}
-			conn = closingOnce(conn)
-			w.link.socket.Store(&conn)
-			w.link.stage.CompareAndSwap(dialing, gettingCredentials)
-			w.link.watchProvider()
-		}
-		if err == nil && ctx.Err() != nil {
-			// The context has ended during the dial. A HangUp at that time may have found no socket yet, so call it
-			// again.
-			w.link.HangUp()
-		}
-		if err == nil && w.link.meter != nil {
-			return w.link.prompting(meteredConn{Conn: conn, meter: w.link.meter}), nil
-		}
-		// A user's hook may rely on the type of the connection.
-		if err == nil && !w.link.isForMessages.Load() && !w.link.connector.HasHooks() {
-			return w.link.prompting(conn), nil
-		}
-		return conn, err
-	}
-}
-
-func (w witness) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
-	return func(ctx context.Context, command redis.Cmder) error {
-		isGreeting := w.link.stage.CompareAndSwap(gettingCredentials, loggingIn)
-		err := next(ctx, command)
-		if isGreeting && (err == nil || wire.IsRefusal(err)) {
-			w.link.endpoint.hasAnswered.Store(true)
-		}
-		if isGreeting && wire.IsRefusal(err) {
-			w.link.isWithoutHello.Store(true)
-		}
-		if isGreeting && wire.IsRefusal(err) && !lacksHello(err) {
-			refusal := err
-			w.link.greeting.Store(&refusal)
-		}
-		return err
-	}
-}
-
-func (witness) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
-	return next
-}

@@ -13,6 +13,16 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
+// prompter tells a link's connection when a prompt may be needed. Only the goroutine of [Link.RoundTrip] uses it.
+type prompter struct {
+	// blocker is the blocking command of the current pipeline, if others follow it.
+	blocker *redis.Cmd
+}
+
+func (p *prompter) beginPipeline(commands []*redis.Cmd) { p.blocker = blockerIn(commands) }
+
+func (p *prompter) endPipeline() { p.blocker = nil }
+
 // blockerIn returns the pipeline's blocking command if others follow it, and otherwise nil.
 func blockerIn(commands []*redis.Cmd) *redis.Cmd {
 	for _, command := range slices.Backward(commands[:len(commands)-1]) {
@@ -26,7 +36,7 @@ func blockerIn(commands []*redis.Cmd) *redis.Cmd {
 // promptingConn prompts a server that has answered the link's blocker, and is late with the next reply.
 type promptingConn struct {
 	net.Conn
-	link *Link
+	prompter *prompter
 }
 
 // promptingSocket is a [promptingConn] whose connection is a [syscall.Conn].
@@ -37,9 +47,9 @@ type promptingSocket struct {
 
 func (s promptingSocket) SyscallConn() (syscall.RawConn, error) { return s.socket.SyscallConn() }
 
-// prompting returns the connection with its prompts.
-func (l *Link) prompting(conn net.Conn) net.Conn {
-	wrapped := promptingConn{Conn: conn, link: l}
+// wrap returns the connection with its prompts.
+func (p *prompter) wrap(conn net.Conn) net.Conn {
+	wrapped := promptingConn{Conn: conn, prompter: p}
 	// go-redis notices a closed idle connection only through SyscallConn, so keep that method if there is one.
 	if socket, isSocket := conn.(syscall.Conn); isSocket {
 		return promptingSocket{promptingConn: wrapped, socket: socket}
@@ -49,7 +59,7 @@ func (l *Link) prompting(conn net.Conn) net.Conn {
 
 // Read runs on the goroutine of [Link.RoundTrip], after the whole pipeline was written.
 func (c promptingConn) Read(buffer []byte) (int, error) {
-	blocker := c.link.blocker
+	blocker := c.prompter.blocker
 	if blocker == nil || blocker.Val() == nil && blocker.Err() == nil {
 		return c.Conn.Read(buffer)
 	}

@@ -9,25 +9,23 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/auth"
 
 	"example.com/tenure/internal/panics"
 	"example.com/tenure/internal/task"
-	"example.com/tenure/internal/wire"
 )
 
 // stream is a link's subscription to a streaming provider.
 type stream struct {
-	link     *Link
 	provider auth.StreamingCredentialsProvider
+	// lifetime ends when the link is closed.
+	lifetime    context.Context
+	credentials *credentialSource
+	socket      *linkSocket
 	// latest has the provider's newest credentials. It is nil before the first.
 	latest atomic.Pointer[credentials]
 	// pending has the running calls of Subscribe, and the subscriptions that have not ended. It is never shut.
 	pending task.Group
-	// refused has the credentials that the server has last refused, until retryTime. Only RoundTrip uses these two.
-	refused   *credentials
-	retryTime time.Time
 }
 
 // provide subscribes until the link is closed, and returns the credentials for its login. It uses only the values of
@@ -35,11 +33,11 @@ type stream struct {
 func (s *stream) provide(ctx context.Context) (username, password string, err error) {
 	s.pending.Enter()
 	defer s.pending.Leave()
-	if err := s.link.lifetime.Err(); err != nil {
+	if err := s.lifetime.Err(); err != nil {
 		return "", "", err
 	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	context.AfterFunc(s.link.lifetime, cancel)
+	context.AfterFunc(s.lifetime, cancel)
 	given, err := s.follow(ctx)
 	if err != nil {
 		s.pending.Enter()
@@ -58,7 +56,7 @@ func (s *stream) followLater(ctx context.Context) {
 	defer s.pending.Leave()
 	for {
 		select {
-		case <-s.link.lifetime.Done():
+		case <-s.lifetime.Done():
 			return
 		case <-time.After(subscribePause):
 		}
@@ -67,7 +65,7 @@ func (s *stream) followLater(ctx context.Context) {
 			continue
 		}
 		if _, err := s.noteFirst(given); err == nil {
-			s.link.connector.isProviderFailing.Store(false)
+			s.credentials.endpoint.connector.isProviderFailing.Store(false)
 			s.hangUpIfStale()
 		}
 		return
@@ -83,7 +81,7 @@ func (s *stream) follow(ctx context.Context) (_ auth.Credentials, err error) {
 	}
 	// Unsubscribe on another goroutine than that of Close, since the provider may block. An error has no remedy.
 	s.pending.Enter()
-	context.AfterFunc(s.link.lifetime, func() {
+	context.AfterFunc(s.lifetime, func() {
 		defer s.pending.Leave()
 		defer panics.Catch("the credentials provider", new(error))
 		_ = unsubscribe()
@@ -112,7 +110,7 @@ func (s *stream) subscribe(ctx context.Context) (auth.Credentials, auth.Unsubscr
 func (s *stream) OnNext(pushed auth.Credentials) {
 	fresh, err := unpack(pushed)
 	if err != nil {
-		s.link.warnOfProvider(err)
+		s.credentials.warnOfProvider(err)
 		return
 	}
 	s.latest.Store(fresh)
@@ -122,9 +120,9 @@ func (s *stream) OnNext(pushed auth.Credentials) {
 // hangUpIfStale ends a link for messages that has new credentials, since it cannot send AUTH. Its owner then subscribes
 // again.
 func (s *stream) hangUpIfStale() {
-	if s.link.isForMessages.Load() && s.unused() != nil {
+	if s.socket.isForMessages.Load() && s.unused() != nil {
 		// Closing a TLS connection may block, and the provider has further listeners to call.
-		go s.link.HangUp()
+		go s.socket.hangUp()
 	}
 }
 
@@ -142,59 +140,22 @@ func (*stream) OnError(error) {}
 // unused returns the latest credentials if the link has used other ones, and otherwise nil.
 func (s *stream) unused() *credentials {
 	latest := s.latest.Load()
-	used := s.link.login.used.Load()
+	used := s.credentials.used.Load()
 	if latest == nil || used == nil || *latest == *used {
 		return nil
 	}
 	return latest
 }
 
-// renewLogin sends AUTH if the link is open and has new credentials. It fails only if there is no reply. After a
-// refusal, the connection keeps its earlier login and tries again later, since a token may reach the client before the
-// server knows it.
-func (l *Link) renewLogin(ctx context.Context) error {
-	s := l.stream
-	if s == nil || !l.hasServed.Load() {
-		return nil
-	}
-	fresh := s.unused()
-	if fresh == nil || fresh == s.refused && time.Now().Before(s.retryTime) {
-		return nil
-	}
-	command := redis.NewCmd(ctx, "auth", fresh.username, fresh.password)
-	if fresh.username == "" {
-		command = redis.NewCmd(ctx, "auth", fresh.password)
-	}
-	switch err := l.server.Process(ctx, command); {
-	case err == nil:
-		l.login.used.Store(fresh)
-		l.endpoint.lastLogin.Store(fresh)
-		l.connector.hasWarned.Store(false)
-	case wire.IsRefusal(err):
-		s.refused = fresh
-		s.retryTime = time.Now().Add(refusalPause)
-		l.connector.warn(&Failure{address: l.endpoint.options.Addr, diagnosis: l.ofReply(err), cause: err})
-	default:
-		return err
-	}
-	return nil
-}
-
-// AwaitProvider waits until a closed link has unsubscribed from its streaming provider, which its user may close next.
-// It gives up on a provider that blocks.
-func (l *Link) AwaitProvider() {
-	if l.stream == nil {
-		return
-	}
+// awaitEnd waits until the provider's calls and subscriptions have ended, or for [UnsubscribeTimeout].
+func (s *stream) awaitEnd() {
 	select {
-	case <-l.stream.pending.Idle():
+	case <-s.pending.Idle():
 	case <-time.After(UnsubscribeTimeout):
 	}
 }
 
 const (
-	// refusalPause is how long a link goes on with its earlier login before it sends a refused token again.
-	refusalPause = 100 * time.Millisecond
 	// subscribePause is how long a link waits before it asks a failed provider again.
 	subscribePause = 250 * time.Millisecond
 	// UnsubscribeTimeout is as long as the other waits of a client's Close.
