@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -239,6 +240,25 @@ func TestEachOutageOfTheProviderIsLoggedOnce(t *testing.T) {
 			time.Sleep(2 * ttl)
 		}
 		w.check(strings.Count(w.logged(), sealed.Error()) == 2, "it has logged %q", w.logged())
+	})
+}
+
+func TestTheEndOfTheLastLoginIsLoggedDuringAnOutageOfTheProvider(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		u, provider, username := w.userWithProvider(Options{TTL: ttl})
+		w.hold(u.lock)
+		provider.failure.Store(new(errors.New("the vault is sealed")))
+		u.cut()
+		time.Sleep(2 * ttl)
+
+		w.ok(w.admin.ACLSetUser(w.Context(), username, "resetpass", ">"+password+"es").Err())
+		u.cut()
+		time.Sleep(2 * ttl)
+
+		for _, what := range []string{"got no new token", "got no login"} {
+			warning := regexp.MustCompile("a login failed.*" + what)
+			w.check(len(warning.FindAllString(w.logged(), -1)) == 1, "it has logged %q", w.logged())
+		}
 	})
 }
 

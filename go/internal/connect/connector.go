@@ -29,10 +29,8 @@ type Connector struct {
 	// hasWorked says that a server has accepted these settings.
 	hasWorked   atomic.Bool
 	wasDeferred atomic.Bool
-	// hasWarned says that a failure was logged, and no connection has succeeded since.
+	// hasWarned says that the current series of login failures was logged.
 	hasWarned atomic.Bool
-	// isProviderFailing says that a link has gone on after an error of the provider, which has not answered since.
-	isProviderFailing atomic.Bool
 
 	mu        sync.Mutex
 	endpoints map[string]func() *endpoint
@@ -117,3 +115,6 @@ func (c *Connector) warn(failure *Failure) {
 		go c.settings.Logger.Warn("tenure: a login failed, and is retried", "error", failure)
 	}
 }
+
+// rearmWarning ends a series of login failures, so that the next failure is logged.
+func (c *Connector) rearmWarning() { c.hasWarned.Store(false) }

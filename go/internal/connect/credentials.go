@@ -35,10 +35,17 @@ type credentialSource struct {
 	// lifetime ends when the link is closed.
 	lifetime context.Context
 	// used has the credentials of the link's latest login. It is nil until then, and without a provider.
-	used atomic.Pointer[credentials]
-	// isReused says that the credentials come from an earlier link, since the provider was slow or has failed.
-	isReused atomic.Bool
+	used   atomic.Pointer[credentials]
+	origin atomic.Int32
 }
+
+// The origins of the credentials with which a link first logs in. Reused ones come from an earlier link, since the
+// provider was slow or has failed.
+const (
+	fromProvider int32 = iota
+	reusedAfterDelay
+	reusedAfterFailure
+)
 
 // choose returns the credentials for a login. It prefers the provider's answer. If the provider is slow or
 // fails, it takes the last credentials that have worked, since a lease may depend on this connection.
@@ -61,7 +68,6 @@ func (s *credentialSource) choose(ctx context.Context, provide provider) (string
 		select {
 		case fresh := <-provided:
 			if fresh.err == nil {
-				s.endpoint.connector.isProviderFailing.Store(false)
 				s.used.Store(&fresh.credentials)
 				return fresh.username, fresh.password, nil
 			}
@@ -73,12 +79,14 @@ func (s *credentialSource) choose(ctx context.Context, provide provider) (string
 		case <-timeout.C:
 		}
 		if last := s.endpoint.lastLogin.Load(); last != nil {
-			// Warn once for each outage. Closing the link cancels its provider, which is no fault.
-			if failure != nil && !errors.Is(failure, context.Canceled) && !s.endpoint.connector.isProviderFailing.Swap(true) {
+			origin := reusedAfterDelay
+			// Closing the link cancels its provider, which is no fault.
+			if failure != nil && !errors.Is(failure, context.Canceled) {
+				origin = reusedAfterFailure
 				s.warnOfProvider(failure)
 			}
 			s.used.Store(last)
-			s.isReused.Store(true)
+			s.origin.Store(origin)
 			return last.username, last.password, nil
 		}
 		if failure != nil {
@@ -95,7 +103,7 @@ func (s *credentialSource) warnOfProvider(cause error) {
 
 // remember saves the fresh credentials of a link that the server has admitted, for later links.
 func (s *credentialSource) remember() {
-	if !s.isReused.Load() {
+	if s.origin.Load() == fromProvider {
 		s.endpoint.lastLogin.Store(s.used.Load())
 	}
 }
@@ -104,8 +112,13 @@ func (s *credentialSource) remember() {
 // used them. It reports whether the link had reused old credentials, in which case fresh ones from the provider may
 // succeed.
 func (s *credentialSource) forget() bool {
-	s.endpoint.lastLogin.CompareAndSwap(s.used.Load(), nil)
-	return s.isReused.Load()
+	wasSaved := s.endpoint.lastLogin.CompareAndSwap(s.used.Load(), nil)
+	origin := s.origin.Load()
+	if wasSaved && origin == reusedAfterFailure {
+		// The provider's outage was logged while links could do without it. From now on their logins fail, which is news.
+		s.endpoint.connector.rearmWarning()
+	}
+	return origin != fromProvider
 }
 
 // providerTimeout is how long a login waits for the provider before it reuses the last credentials. It is enough for a

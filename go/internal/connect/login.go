@@ -80,10 +80,14 @@ func (l *login) fail(ctx context.Context, err error) error {
 
 // noteSuccess records that the server has accepted a command.
 func (l *login) noteSuccess() {
-	if !l.hasServed.Swap(true) {
-		l.credentials.remember()
-		l.endpoint.connector.hasWorked.Store(true)
-		l.endpoint.connector.hasWarned.Store(false)
+	if l.hasServed.Swap(true) {
+		return
+	}
+	l.credentials.remember()
+	l.endpoint.connector.hasWorked.Store(true)
+	// An outage of the provider goes on although a reused login works. Each new link would otherwise log it again.
+	if l.credentials.origin.Load() != reusedAfterFailure {
+		l.endpoint.connector.rearmWarning()
 	}
 }
 

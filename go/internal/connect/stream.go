@@ -65,7 +65,7 @@ func (s *stream) followLater(ctx context.Context) {
 			continue
 		}
 		if _, err := s.noteFirst(given); err == nil {
-			s.credentials.endpoint.connector.isProviderFailing.Store(false)
+			s.credentials.endpoint.connector.rearmWarning()
 			s.hangUpIfStale()
 		}
 		return

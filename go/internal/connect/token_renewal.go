@@ -35,7 +35,7 @@ func (r *tokenRenewal) sendIfDue(ctx context.Context, server *redis.Client) erro
 	case err == nil:
 		r.credentials.used.Store(fresh)
 		r.endpoint.lastLogin.Store(fresh)
-		r.endpoint.connector.hasWarned.Store(false)
+		r.endpoint.connector.rearmWarning()
 	case wire.IsRefusal(err):
 		r.refused = fresh
 		r.retryTime = time.Now().Add(refusalPause)
