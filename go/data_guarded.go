@@ -429,5 +429,9 @@ const (
 	minDataLimit = 5 * time.Second
 )
 
-// A guarded call has time for three tries.
-const _ = uint64(minDataLimit - 3*transport.FirstDataTimeout)
+const (
+	// A guarded call has time for three tries.
+	_ = uint64(minDataLimit - 3*transport.FirstDataTimeout)
+	// A copy of a commit that is sent in the first half of its receipt's TTL still finds that receipt.
+	_ = uint64(wire.ReceiptTTL/2 - transport.LatestArrival)
+)

@@ -215,5 +215,5 @@ const (
 	// A holder with a default TTL notices that its key was evicted while new locks are still refused.
 	_ = uint64(eviction.RiseLasts - max(defaultTTL, defaultMaxTTL) - 1)
 	// A lease with the default TTL, which is renewed after a third of it, survives the wait for a dead replica.
-	_ = uint64(defaultTTL*2/3 - replicas.Patience - 1)
+	_ = uint64(defaultTTL*2/3 - replicas.RepeatFor - 1)
 )

@@ -208,3 +208,6 @@ const (
 	MaxSpread   = 5 * time.Second
 	maxMultiple = 11.1
 )
+
+// A patient caller can wait for longer than any head start lets others overtake it.
+const _ = uint64(LongWait - time.Duration(maxMultiple*float64(MaxSpread)) - 1)

@@ -59,7 +59,7 @@ func (a *Address) IsReplaced(now clock.Instant, listing wire.Listing) bool {
 // TakeDueCount reports whether the departures must be counted now, and if so, plans the next count. After the first,
 // none is needed while replicas confirm, or if a recent look has shown no backlog.
 func (a *Address) TakeDueCount(now clock.Instant, doReplicasConfirm bool) bool {
-	mayHaveHadFollower := a.hasBacklog || now > a.lookedAt.Add(Patience)
+	mayHaveHadFollower := a.hasBacklog || now > a.lookedAt.Add(patience)
 	isNeeded := !a.hasDepartures || mayHaveHadFollower && !doReplicasConfirm
 	isDue := a.lookedAt != 0 && isNeeded && now >= a.nextCount
 	if isDue {

@@ -63,12 +63,12 @@ func (c counted) isOverdue(now clock.Instant, wait Wait) bool {
 	if c.unheardSince != 0 && followed < c.failingSince {
 		return false
 	}
-	return now >= c.failingSince.Add(Patience) || c.wasLongUnheard(followed)
+	return now >= c.failingSince.Add(patience) || c.wasLongUnheard(followed)
 }
 
 // wasLongUnheard reports whether the looks had missed the replica for long enough by this time.
 func (c counted) wasLongUnheard(at clock.Instant) bool {
-	return c.unheardSince != 0 && at >= c.unheardSince.Add(Patience)
+	return c.unheardSince != 0 && at >= c.unheardSince.Add(patience)
 }
 
 // hasJustLeft reports whether the replica has left this server so lately that a failover may still be under way.

@@ -71,6 +71,6 @@ func (s *State) checkGivenUp(before []counted, now clock.Instant, wait Wait, war
 		if replica.unheardSince != 0 {
 			firstSign = min(firstSign, replica.unheardSince)
 		}
-		invariant.Check(max(now, wait.Connected) >= firstSign.Add(Patience), "no replica is given up early")
+		invariant.Check(max(now, wait.Connected) >= firstSign.Add(patience), "no replica is given up early")
 	}
 }

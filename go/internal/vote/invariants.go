@@ -12,10 +12,10 @@ func (a *Attempt) checkOutcome(before Attempt) {
 	case before.Outcome != Pending:
 		invariant.Check(a.Outcome == before.Outcome && a.FencingToken == before.FencingToken, "an outcome is final")
 	case a.Outcome == Ours:
-		invariant.Check(2*a.having(a.FencingToken) > servers, "a majority has the fencing token of a lease")
+		invariant.Check(2*a.having(a.FencingToken) > servers, "two grants share a node")
 	case a.Outcome == Taken:
 		refusals := a.count(func(v voter) bool { return v.isTaken })
-		invariant.Check(2*refusals >= servers, "a lock is taken only if the refusals leave no majority")
+		invariant.Check(2*refusals >= servers, "only refusals that rule out a majority show a held lock")
 	case a.Outcome == Pending:
 		invariant.Check(a.count(voter.isOpen)+a.count(voter.mayConfirm) > 0, "a pending attempt awaits an answer")
 	}
