@@ -7,7 +7,6 @@
 use std::thread;
 use std::time::Duration;
 
-use libtest_mimic::Trial;
 use rustix::process::Signal;
 use tenure_testkit::{Server, ServerKind};
 
@@ -31,7 +30,7 @@ pub fn run(args: &[String]) -> Result<bool, Trouble> {
         for &usage in Usage::of(&peer) {
             for start in [Start::Free, Start::AfterWait, Start::PausedAfterWait] {
                 let check = move || Ok(check(peer, usage, start).map_err(|it| it.to_string())?);
-                trials.push(Trial::test(format!("{}::{start:?}", name(&peer, usage)), check));
+                trials.push(cases::new(format!("{}::{start:?}", name(&peer, usage)), check));
             }
         }
     }

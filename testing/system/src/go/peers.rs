@@ -3,7 +3,6 @@
 use std::process::Command;
 use std::time::Duration;
 
-use libtest_mimic::Trial;
 use tenure::blocking::Client;
 use tenure_testkit::{Deployment, Server, Setup};
 
@@ -22,11 +21,11 @@ pub(super) fn run() -> Result<bool, Trouble> {
     let mut trials = Vec::new();
     for peer in built(peers)? {
         let name = format!("tenure-go and {} exclude each other", peer.name);
-        trials.push(Trial::test(&name, move || {
+        trials.push(cases::new(&name, move || {
             Ok(exclude_each_other(peer, Deployment::start(Setup::Server).servers())?)
         }));
         if peer.kind == PeerKind::Quorum {
-            trials.push(Trial::test(name + " on three servers", move || {
+            trials.push(cases::new(name + " on three servers", move || {
                 let quorum = Deployment::start(Setup::Quorum(3));
                 Client::connect(&quorum.url())?.open_new(TTL)?;
                 Ok(exclude_each_other(peer, quorum.servers())?)

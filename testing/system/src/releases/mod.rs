@@ -20,7 +20,6 @@ mod versions;
 
 use std::fs;
 
-use libtest_mimic::Trial;
 use tenure_testkit::{Tool, workspace_dir};
 
 pub(crate) use self::build::{command, go_program, go_seller, output};
@@ -56,7 +55,7 @@ fn check(filter: &str) -> Result<bool, Trouble> {
     let versions = Versions { old: Tool::new(LAST, command()?), today: installed::command()? };
     let trial = |(name, run): &'static Check| {
         let versions = versions.clone();
-        Trial::test(*name, move || {
+        cases::new(*name, move || {
             run(&versions);
             Ok(())
         })

@@ -6,6 +6,8 @@ use std::sync::{Arc, Mutex};
 
 use libtest_mimic::{Failed, Trial};
 
+use crate::cases;
+
 /// The name and the message of each case that has failed.
 #[derive(Debug, Default)]
 pub(super) struct Failures(Arc<Mutex<Vec<String>>>);
@@ -18,7 +20,7 @@ impl Failures {
         check: impl FnOnce() -> Result<(), Failed> + Send + 'static,
     ) -> Trial {
         let failures = Arc::clone(&self.0);
-        Trial::test(name.clone(), move || {
+        cases::new(name.clone(), move || {
             let outcome = catch_unwind(AssertUnwindSafe(check));
             let outcome = outcome.unwrap_or_else(|panic| Err(message_of(&*panic).into()));
             if let Err(failed) = &outcome {

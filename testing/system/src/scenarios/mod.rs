@@ -14,7 +14,6 @@ mod waiting;
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};
 
-use libtest_mimic::Trial;
 use tenure_testkit::{Clock, Deployment, DeploymentBuilder, Setup};
 
 use self::list::SCENARIOS;
@@ -44,7 +43,7 @@ pub fn run(args: &[String]) -> Result<bool, Trouble> {
                 }
                 let name = format!("{}, {setup}: {}", client.name(), scenario.name);
                 let servers = Arc::clone(shared.entry((setup, scenario.needs_expiry)).or_default());
-                trials.push(Trial::test(name, move || {
+                trials.push(cases::new(name, move || {
                     let servers = servers.get_or_init(|| start(setup, scenario.needs_expiry));
                     Ok((scenario.play)(&Scene::new(client, servers)?)?)
                 }));

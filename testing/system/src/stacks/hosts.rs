@@ -8,7 +8,7 @@ use tenure_testkit::{Server, ServerKind, Setup, TempDir, workspace_dir};
 use super::built;
 use crate::scenarios::smallest;
 use crate::with_servers::addresses;
-use crate::{Trouble, installed};
+use crate::{Trouble, cases, installed};
 
 const HOSTS: [(&str, &str); 7] = [
     ("go", "clients"),
@@ -24,7 +24,7 @@ pub(super) fn trials(languages: &[&str]) -> Vec<Trial> {
     let chosen = HOSTS.into_iter().filter(|(language, _)| languages.contains(language));
     let trial = |(language, host)| {
         let check = move || Ok(check(language, host).map_err(|trouble| trouble.to_string())?);
-        Trial::test(format!("stacks::hosts::{host}"), check)
+        cases::new(format!("stacks::hosts::{host}"), check)
     };
     chosen.map(trial).collect()
 }

@@ -11,7 +11,6 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::sync::{Arc, Mutex};
 
-use libtest_mimic::Trial;
 use tenure_testkit::{Process, Server, ServerKind, workspace_dir};
 
 use self::database::{Database, DatabaseKind};
@@ -43,7 +42,7 @@ pub fn run(args: &[String]) -> Result<bool, Trouble> {
     let trials = kinds.into_iter().map(|kind| {
         let languages = languages.clone();
         let passed = Arc::clone(&passed);
-        Trial::test(format!("stacks::{}", kind.name()), move || {
+        cases::new(format!("stacks::{}", kind.name()), move || {
             let database = Database::start(kind);
             let locks = Server::builder(ServerKind::any()).tcp().start();
             for language in languages.into_iter().filter(|it| has_driver(it, kind)) {
