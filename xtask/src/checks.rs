@@ -20,18 +20,24 @@ pub(crate) fn clippy(_: Invocation<'_>) -> Result<(), CommandFailure> {
     lint(&["--workspace", "--all-features", "--all-targets"])
 }
 
-/// Formats and lints the crates that are not in the workspace.
-pub(crate) fn outside_the_workspace(_: Invocation<'_>) -> Result<(), CommandFailure> {
-    for directory in OUTSIDE {
+/// Formats and lints the examples that are not in the workspace.
+pub(crate) fn examples(_: Invocation<'_>) -> Result<(), CommandFailure> {
+    outside_the_workspace(["examples/postgres", "examples/service"])
+}
+
+/// The same for the drivers.
+pub(crate) fn drivers(_: Invocation<'_>) -> Result<(), CommandFailure> {
+    outside_the_workspace(["testing/drivers/rust", "testing/drivers/seller"])
+}
+
+fn outside_the_workspace(directories: [&str; 2]) -> Result<(), CommandFailure> {
+    for directory in directories {
         let manifest = format!("{directory}/Cargo.toml");
         run(&mut cargo(&["fmt", "--manifest-path", &manifest, "--", "--check"]))?;
         lint(&["--locked", "--manifest-path", &manifest, "--all-targets"])?;
     }
     Ok(())
 }
-
-const OUTSIDE: [&str; 4] =
-    ["examples/postgres", "examples/service", "testing/drivers/rust", "testing/drivers/seller"];
 
 /// Looks for undefined names in the assembled Lua scripts, and lints the shell scripts.
 pub(crate) fn scripts(invocation: Invocation<'_>) -> Result<(), CommandFailure> {

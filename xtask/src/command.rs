@@ -3,8 +3,10 @@
 use std::env;
 use std::fmt;
 use std::io;
+use std::panic::resume_unwind;
 use std::path::Path;
-use std::process::Command;
+use std::process::{Command, ExitStatus, Stdio};
+use std::thread;
 
 /// Why a task failed.
 #[derive(Debug)]
@@ -74,6 +76,22 @@ pub(crate) fn run(command: &mut Command) -> Result<(), CommandFailure> {
     let shown = shown(command);
     let status =
         command.status().map_err(|e| CommandFailure::new(format!("cannot run {shown}: {e}")))?;
+    succeeded(&shown, status)
+}
+
+/// The same, but prints what `filter` makes of the program's standard output, at its end.
+pub(crate) fn run_filtered(
+    command: &mut Command,
+    filter: fn(&str) -> String,
+) -> Result<(), CommandFailure> {
+    let shown = shown(command);
+    let out = command.stderr(Stdio::inherit()).output();
+    let out = out.map_err(|e| CommandFailure::new(format!("cannot run {shown}: {e}")))?;
+    print!("{}", filter(&String::from_utf8_lossy(&out.stdout)));
+    succeeded(&shown, out.status)
+}
+
+fn succeeded(shown: &str, status: ExitStatus) -> Result<(), CommandFailure> {
     if status.success() {
         return Ok(());
     }
@@ -92,6 +110,19 @@ pub(crate) fn run_quietly(command: &mut Command) -> Result<String, CommandFailur
     }
     let output = text(&[out.stdout, out.stderr].concat());
     Err(CommandFailure::new(format!("{shown}: {}\n{output}", out.status)))
+}
+
+/// Does `work` for both parts at the same time. Returns the first failure once both have ended.
+pub(crate) fn side_by_side<T: Send>(
+    [first, second]: [T; 2],
+    work: impl Fn(T) -> Result<(), CommandFailure> + Sync,
+) -> Result<(), CommandFailure> {
+    thread::scope(|scope| {
+        let other = scope.spawn(|| work(second));
+        let of_first = work(first);
+        let of_second = other.join().unwrap_or_else(|panic| resume_unwind(panic));
+        of_first.and(of_second)
+    })
 }
 
 /// The root of the workspace.

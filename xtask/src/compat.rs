@@ -39,7 +39,7 @@ pub(crate) fn python(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
 
     let directory = source.join("bindings/python/tests");
     let mut pytest = tool("python");
-    pytest.args(["-m", "pytest"]).args(TESTS.map(|name| directory.join(name)));
+    pytest.args(["-m", "pytest", "--durations=10"]).args(TESTS.map(|name| directory.join(name)));
     let tests = system::run_with_servers(&["--twemproxy"], pytest.args(invocation.args));
     types.and(tests)
 }

@@ -87,6 +87,7 @@ usage: cargo xtask TASK
   ci [--install] [SUITE...]      run all suites that a change must pass, or these, side by side
   ci --since COMMIT              a quick check of the changes since a commit
   ci --full                      also the release gate; `ci gate` runs only that
+  ci --budgets                   also fail if a suite takes more CPU than its budget, as the gate does
   ci --list                      print the names of the suites instead, also with these options
   soak [--install] [--minutes N] [--seed N] [JOB...]
                                  run the random tests and the large searches, or only these jobs,

@@ -133,8 +133,8 @@ pub(crate) fn go(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
     run(go::tool("go", &module).args(["get", &manifest]).args(listed.split_whitespace()))?;
     let args = [&[manifest, "-mod=mod".to_owned()], invocation.args].concat();
     let with_newest = Invocation { args: &args, ..invocation };
-    let of_client = go::test_client_in_user(with_newest);
-    let with_other_libraries = go::test_integration(with_newest);
+    let of_client = go::test::client_in_user(with_newest);
+    let with_other_libraries = go::test::integration(with_newest);
     of_client.and(with_other_libraries)
 }
 

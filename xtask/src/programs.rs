@@ -34,7 +34,7 @@ pub(crate) fn services(args: &[String]) -> Result<(), CommandFailure> {
     command::run(test.args(["--", "--nocapture", "each_service_keeps_its_promises"]))?;
     let mut go = Command::new("go");
     go.args(["test", "-count=1", "-v", "./internal/services"]).current_dir(root().join("go"));
-    go::run_with_services(&mut go)
+    command::run(&mut go::test::with_services(&mut go)?)
 }
 
 /// Builds the tests, and runs the soak with these arguments, except a leading `--install`.

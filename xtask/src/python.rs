@@ -3,7 +3,8 @@
 use std::path::Path;
 use std::process::Command;
 
-use crate::command::{CommandFailure, root, run};
+use crate::command::{CommandFailure, root, run, side_by_side};
+use crate::install::servers;
 use crate::installed::PYTHON_ENVIRONMENT;
 use crate::invocation::Invocation;
 use crate::{install, system};
@@ -37,10 +38,24 @@ pub(crate) fn test_in(
     environment: &Path,
     invocation: Invocation<'_>,
 ) -> Result<(), CommandFailure> {
-    let mut pytest = tool(environment, "python");
-    pytest.args(["-m", "pytest", "bindings/python/tests"]).args(invocation.args);
-    system::run_with_servers(&["--twemproxy"], &pytest)
+    let run_without = |ignored: Option<&str>| {
+        let mut pytest = tool(environment, "python");
+        pytest.args(["-m", "pytest", "bindings/python/tests", "--durations=10"]);
+        pytest.args(ignored.map(|files| format!("--ignore-glob={files}")));
+        system::run_with_servers(&["--twemproxy"], pytest.args(invocation.args))
+    };
+    // pytest fails if a filter selects nothing in its half.
+    if !invocation.args.is_empty() {
+        return run_without(None);
+    }
+    // Otherwise both halves could fetch a server at once.
+    servers::one()?;
+    side_by_side(HALVES, |ignored| run_without(Some(ignored)))
 }
+
+/// Divides the files of the tests, which mostly wait, between two processes. Each ignores one half,
+/// and has servers of its own. A name that matched both would not be run.
+const HALVES: [&str; 2] = ["*/tests/test_[a-f]*.py", "*/tests/test_[!a-f]*.py"];
 
 /// A program of an environment, in the root of the workspace, where its settings are. In the
 /// package's directory, Python would import the sources instead of what is installed.

@@ -36,31 +36,33 @@ pub(crate) fn migration(invocation: Invocation<'_>) -> Result<(), CommandFailure
 
 /// Takes `[--seconds N] [WORD…]`.
 pub(crate) fn faults(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
-    run(program(built::OPTIMIZED_SYSTEM, &["faults"]).args(invocation.args))
+    run(command(&["faults"]).args(invocation.args))
 }
 
 /// Runs each plan once for each engine. Takes `[--all] [--seconds N] [WORD…]`.
 pub(crate) fn all_faults(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
-    run(program(built::OPTIMIZED_SYSTEM, &["faults", "--full"]).args(invocation.args))
+    run(command(&["faults", "--full"]).args(invocation.args))
 }
 
-/// Starts servers, and runs `tests` with their addresses in its environment. `options` are those of
-/// `tenure-system with-servers`.
+/// Runs the command of [`with_servers`].
 pub(crate) fn run_with_servers(options: &[&str], tests: &Command) -> Result<(), CommandFailure> {
+    run(&mut with_servers(options, tests)?)
+}
+
+/// A command that starts servers, and runs `tests` with their addresses in its environment.
+/// `options` are those of `tenure-system with-servers`.
+pub(crate) fn with_servers(options: &[&str], tests: &Command) -> Result<Command, CommandFailure> {
     let mut system = command(&["with-servers"]);
     system.args(options).arg("--").arg(tests.get_program()).args(tests.get_args());
     system.env(servers::ONE_SERVER, servers::one()?);
     system.envs(tests.get_envs().filter_map(|(name, value)| Some((name, value?))));
-    run(system.current_dir(tests.get_current_dir().unwrap_or_else(|| root())))
-}
-
-pub(crate) fn command(args: &[&str]) -> Command {
-    program("target/debug/tenure-system", args)
+    system.current_dir(tests.get_current_dir().unwrap_or_else(|| root()));
+    Ok(system)
 }
 
 /// The program gets the installed packages, unless the caller's environment names others.
-fn program(path: &str, args: &[&str]) -> Command {
-    let mut system = Command::new(root().join(path));
+pub(crate) fn command(args: &[&str]) -> Command {
+    let mut system = Command::new(root().join("target/debug/tenure-system"));
     system.args(args).current_dir(root());
     for (variable, path) in installed::VARIABLES {
         if env::var_os(variable).is_none() {

@@ -5,6 +5,7 @@ pub(crate) mod built;
 pub(crate) mod portable;
 pub(crate) mod report;
 mod results;
+pub(crate) mod scenarios;
 pub(crate) mod windows;
 
 use std::process::Command;
@@ -20,6 +21,13 @@ pub(crate) fn many_at_once(mut suite: Command) -> Command {
     }
     suite
 }
+
+/// The arguments with which libtest prints each test's time. They need [`UNSTABLE_OPTIONS`].
+const WITH_TIMES: [&str; 2] = ["-Zunstable-options", "--report-time"];
+
+/// The variable with which libtest accepts its unstable options. Only test programs may get it,
+/// since cargo would build dependencies anew, and with unstable features.
+const UNSTABLE_OPTIONS: &str = "RUSTC_BOOTSTRAP";
 
 /// The test harness reads this variable.
 const THREADS: &str = "RUST_TEST_THREADS";

@@ -1,9 +1,12 @@
 //! `cargo xtask ci` runs the suites of [`table`] side by side, and `cargo xtask SUITE` runs one.
 
+mod changes;
+mod cost;
 mod pages;
 mod runner;
 mod schedule;
 mod selection;
+mod slowest;
 mod suite;
 mod summary;
 mod table;
@@ -13,16 +16,17 @@ use crate::command::CommandFailure;
 use crate::install::InstallOptions;
 use crate::invocation::Invocation;
 
-/// Takes `[--full] [--since COMMIT] [--list] [--install] [SUITE…]`.
+/// Takes `[--full] [--budgets] [--since COMMIT] [--list] [--install] [SUITE…]`.
 pub(crate) fn run(args: &[String]) -> Result<(), CommandFailure> {
     let request = Request::parse(args)?;
+    let paths = request.since.map(changes::since).transpose()?.unwrap_or_default();
     let mut suites = match request.names.as_slice() {
-        [] => selection::all(request.is_full),
+        [] if request.is_full => selection::full(),
+        [] => selection::ordinary(changes::since_release().as_deref(), &paths),
         names => selection::named(names)?,
     };
     let mut deferred = Vec::new();
-    if let Some(commit) = request.since {
-        let paths = selection::changed_since(commit)?;
+    if request.since.is_some() {
         if let Some(path) = selection::unclaimed(&paths) {
             eprintln!("no suite claims {path}, so the change may affect all of them");
         }
@@ -33,7 +37,7 @@ pub(crate) fn run(args: &[String]) -> Result<(), CommandFailure> {
         suites.iter().for_each(|suite| println!("{}", suite.name));
         Ok(())
     } else {
-        runner::run(&selection::with_needs(&suites), request.options)
+        runner::run(&selection::with_needs(&suites), &request.budgeted(&suites), request.options)
     };
     if !deferred.is_empty() {
         let names = deferred.join(" ");
@@ -105,6 +109,7 @@ struct Request<'a> {
     names: Vec<&'a str>,
     since: Option<&'a str>,
     is_full: bool,
+    checks_budgets: bool,
     only_lists: bool,
     options: InstallOptions,
 }
@@ -112,11 +117,18 @@ struct Request<'a> {
 impl<'a> Request<'a> {
     fn parse(args: &'a [String]) -> Result<Self, CommandFailure> {
         let (options, _) = InstallOptions::leading(&[]);
-        let mut request =
-            Self { names: Vec::new(), since: None, is_full: false, only_lists: false, options };
+        let mut request = Self {
+            names: Vec::new(),
+            since: None,
+            is_full: false,
+            checks_budgets: false,
+            only_lists: false,
+            options,
+        };
         let mut args = args.iter().map(String::as_str);
         while let Some(arg) = args.next() {
             match arg {
+                "--budgets" => request.checks_budgets = true,
                 "--full" => request.is_full = true,
                 "--install" => request.options.install = true,
                 "--list" => request.only_lists = true,
@@ -132,19 +144,47 @@ impl<'a> Request<'a> {
         }
         Ok(request)
     }
+
+    /// The suites that must keep to their budgets in a run of the `selected` ones.
+    fn budgeted(&self, selected: &[&'static Suite]) -> Vec<&'static Suite> {
+        if !(self.checks_budgets || self.is_full || self.names.contains(&"gate")) {
+            return Vec::new();
+        }
+        if self.names.is_empty() && self.since.is_none() {
+            return selection::with_needs(selected);
+        }
+        // In a part of a run, a build also pays for what it would otherwise share with others.
+        selected.to_vec()
+    }
 }
 
 const USAGE: &str =
-    "usage: cargo xtask ci [--full] [--since COMMIT] [--list] [--install] [SUITE...]";
+    "usage: cargo xtask ci [--full] [--budgets] [--since COMMIT] [--list] [--install] [SUITE...]";
 
 #[cfg(test)]
 mod tests {
-    use super::{arguments_for, selection};
+    use super::{Request, arguments_for, selection};
 
     fn arguments(name: &str, line: &str) -> Result<String, String> {
         let words: Vec<_> = line.split_whitespace().map(str::to_owned).collect();
         let taken = arguments_for(&selection::named(&[name]).unwrap(), name, &words);
         taken.map(|words| words.join(" ")).map_err(|failure| failure.to_string())
+    }
+
+    fn budgeted(line: &str) -> Vec<&'static str> {
+        let words: Vec<_> = line.split_whitespace().map(str::to_owned).collect();
+        let selected = selection::named(&["go:crowds"]).unwrap();
+        let budgeted = Request::parse(&words).unwrap().budgeted(&selected);
+        budgeted.iter().map(|suite| suite.name).collect()
+    }
+
+    #[test]
+    fn the_gate_checks_the_budgets_and_a_whole_run_also_those_of_its_builds() {
+        assert_eq!(budgeted(""), [""; 0]);
+        assert_eq!(budgeted("--full"), ["build:race", "go:crowds"]);
+        assert_eq!(budgeted("--budgets"), ["build:race", "go:crowds"]);
+        assert_eq!(budgeted("gate"), ["go:crowds"]);
+        assert_eq!(budgeted("--budgets go:crowds"), ["go:crowds"]);
     }
 
     #[test]
@@ -161,7 +201,7 @@ mod tests {
         assert!(
             arguments("go", "-- -run Close")
                 .unwrap_err()
-                .ends_with("its suites: go:test, go:loops, go:crowds, go:plans")
+                .ends_with("its suites: go:long, go:test, go:race, go:loops, go:crowds, go:plans")
         );
     }
 }

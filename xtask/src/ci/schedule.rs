@@ -1,7 +1,6 @@
 //! Decides which suites run at the same time.
 
-use std::time::Duration;
-
+use super::cost::Cost;
 use super::suite::{Load, Suite, Tier};
 
 /// The suites of a run, in the order of the table.
@@ -15,8 +14,8 @@ pub(super) struct Schedule<'a> {
 pub(super) enum Progress {
     Pending,
     Running,
-    Passed(Duration),
-    Failed(Duration),
+    Passed(Cost),
+    Failed(Cost),
     /// This suite, which it needs, has failed or was skipped.
     Skipped(&'static str),
 }
@@ -88,7 +87,7 @@ impl<'a> Schedule<'a> {
             return false;
         }
         match load {
-            Load::Builds => running(Load::Builds) == 0,
+            Load::Builds | Load::BuildsGo => running(load) == 0,
             // Each has phases in which it uses only one processor.
             Load::Busy => running(Load::Busy) < self.processors,
             Load::Waits => running(Load::Crowds) == 0 && running(Load::Waits) < WAITING_AT_ONCE,
@@ -116,14 +115,16 @@ pub(super) mod tests {
     use std::iter;
     use std::time::Duration;
 
-    use super::{Progress, Schedule};
+    use super::{Cost, Progress, Schedule};
     use crate::ci::suite::{Load, Suite, Tier};
 
-    const PASSED: Progress = Progress::Passed(Duration::ZERO);
-    const FAILED: Progress = Progress::Failed(Duration::ZERO);
+    const FREE: Cost = Cost { elapsed: Duration::ZERO, cpu: Duration::ZERO };
+    const PASSED: Progress = Progress::Passed(FREE);
+    const FAILED: Progress = Progress::Failed(FREE);
 
     pub(in crate::ci) fn suite(name: &'static str, load: Load) -> Suite {
-        Suite { name, tier: Tier::Ordinary, needs: &[], reads: &[], load, run: |_| Ok(()) }
+        let tier = Tier::Ordinary;
+        Suite { name, tier, budget: 100, needs: &[], reads: &[], load, run: |_| Ok(()) }
     }
 
     fn started(schedule: &mut Schedule<'_>) -> Vec<&'static str> {

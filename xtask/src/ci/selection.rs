@@ -1,20 +1,28 @@
 //! Chooses the suites of a run.
 
 use std::collections::BTreeSet;
-use std::process::Command;
 
 use super::suite::{Suite, Tier};
 use super::table::{READ_EVERY_FILE, SUITES, WITHOUT_ARGUMENTS};
-use crate::command::{CommandFailure, root, run_quietly};
+use crate::command::CommandFailure;
 
-/// The suites of the ordinary run, and with `is_full` also those of the gate.
-pub(super) fn all(is_full: bool) -> Vec<&'static Suite> {
+/// The suites of the ordinary run. `unreleased` has the files that differ from the last release's,
+/// or is `None` if any may. `changed` has those of `--since`.
+pub(super) fn ordinary(unreleased: Option<&[String]>, changed: &[String]) -> Vec<&'static Suite> {
     let wanted = |suite: &&Suite| match suite.tier {
         Tier::First | Tier::Ordinary | Tier::Merge => true,
-        Tier::Gate => is_full,
-        Tier::Build | Tier::Weekly => false,
+        Tier::Changed => {
+            suite.claims_any(changed) || unreleased.is_none_or(|paths| suite.claims_any(paths))
+        }
+        Tier::Seldom => suite.claims_any(changed),
+        Tier::Build | Tier::Gate | Tier::Weekly => false,
     };
     SUITES.iter().filter(wanted).collect()
+}
+
+/// The suites of the ordinary run and of the gate.
+pub(super) fn full() -> Vec<&'static Suite> {
+    SUITES.iter().filter(|suite| !matches!(suite.tier, Tier::Build | Tier::Weekly)).collect()
 }
 
 /// The suites and groups with these names.
@@ -69,36 +77,24 @@ pub(super) fn retain_affected(
         }
     }
     suites.retain(|suite| affected.contains(suite.name));
-    let deferred = suites.extract_if(.., |suite| suite.tier == Tier::Merge && !reads_change(suite));
+    let can_wait = |suite: &Suite| matches!(suite.tier, Tier::Merge | Tier::Changed);
+    let deferred = suites.extract_if(.., |suite| can_wait(suite) && !reads_change(suite));
     deferred.map(|suite| suite.name).collect()
-}
-
-/// The files of the working tree that differ from a commit, including new and deleted ones.
-pub(super) fn changed_since(commit: &str) -> Result<Vec<String>, CommandFailure> {
-    let git = |args: &[&str]| run_quietly(Command::new("git").args(args).current_dir(root()));
-    let revision = format!("{commit}^{{commit}}");
-    let Ok(id) = git(&["rev-parse", "--verify", "--quiet", "--end-of-options", &revision]) else {
-        let advice = "name one such as HEAD or origin/main";
-        return Err(CommandFailure::new(format!("--since: {commit:?} is no commit; {advice}")));
-    };
-    // Git would list only the new path of a renamed file.
-    let tracked = git(&["diff", "--name-only", "--no-renames", "-z", id.trim(), "--"])?;
-    let untracked = git(&["ls-files", "--others", "--exclude-standard", "-z"])?;
-    Ok((tracked + &untracked).split_terminator('\0').map(str::to_owned).collect())
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{all, named, retain_affected, with_needs};
+    use super::{full, named, ordinary, retain_affected, with_needs};
 
     fn affected_by(path: &str) -> Vec<&'static str> {
-        let mut suites = all(false);
-        retain_affected(&mut suites, &[path.to_owned()]);
+        let paths = [path.to_owned()];
+        let mut suites = ordinary(Some(&[]), &paths);
+        retain_affected(&mut suites, &paths);
         suites.iter().map(|suite| suite.name).collect()
     }
 
     fn deferred_by(path: &str) -> String {
-        retain_affected(&mut all(false), &[path.to_owned()]).join(" ")
+        retain_affected(&mut ordinary(Some(&[]), &[]), &[path.to_owned()]).join(" ")
     }
 
     #[test]
@@ -119,8 +115,11 @@ mod tests {
     #[test]
     fn the_go_client_affects_no_suite_of_another_language() {
         let affected = affected_by("go/lock.go").join(" ");
-        assert_eq!(affected, "check:tidy rust:xtask go:fmt go:test go:loops go:lint");
-        assert_eq!(deferred_by("go/lock.go"), "compat:command clients integration:go compat:go");
+        assert_eq!(
+            affected,
+            "check:tidy rust:xtask go:fmt go:long go:test go:lint go:race compat:go go:loops"
+        );
+        assert_eq!(deferred_by("go/lock.go"), "compat:command clients");
     }
 
     #[test]
@@ -142,10 +141,11 @@ mod tests {
     fn the_lua_affects_the_suites_that_only_need_an_installed_package() {
         let script = "crates/core/src/script/lib/queue.lua";
         let affected = affected_by(script);
-        for name in ["rust:lua", "test", "scenarios", "python:test", "node:test", "go:test"] {
+        let names = "rust:lua rust:lua-long test scenarios python:test node:test go:test";
+        for name in names.split(' ') {
             assert!(affected.contains(&name), "{name} is not in {affected:?}");
         }
-        assert!(deferred_by(script).starts_with("install:git compat:command clients"));
+        assert!(deferred_by(script).starts_with("compat:command clients"));
     }
 
     #[test]
@@ -165,14 +165,62 @@ mod tests {
     #[test]
     fn a_file_that_no_suite_claims_affects_all() {
         for path in ["Cargo.lock", "xtask/src/main.rs", ".ci/run", "crates/new/src/lib.rs"] {
-            assert_eq!(affected_by(path).len(), all(false).len(), "{path}");
+            assert_eq!(affected_by(path).len(), ordinary(Some(&[]), &[]).len(), "{path}");
         }
+    }
+
+    /// The suites that an ordinary run has beyond those of an unchanged release.
+    fn added_by(unreleased: Option<&[String]>) -> Vec<&'static str> {
+        let always: Vec<_> = ordinary(Some(&[]), &[]).iter().map(|suite| suite.name).collect();
+        let names = ordinary(unreleased, &[]).into_iter().map(|suite| suite.name);
+        names.filter(|name| !always.contains(name)).collect()
+    }
+
+    #[test]
+    fn every_run_lints_the_code_that_differs_from_the_last_release() {
+        for (suite, path) in [
+            ("go:lint-user", "testing/go/fence_test.go"),
+            ("go:lint-drivers", "testing/drivers/go/seller/main.go"),
+            ("go:lint-stacks", "testing/stacks/go/clients.go"),
+            ("check:examples", "examples/service/src/main.rs"),
+            ("check:drivers", "testing/drivers/seller/src/main.rs"),
+        ] {
+            assert_eq!(added_by(Some(&[path.to_owned()])), [suite]);
+            assert!(added_by(None).contains(&suite), "{suite}");
+            assert!(affected_by(path).contains(&suite), "{suite}");
+        }
+        assert_eq!(added_by(Some(&["go/lock.go".to_owned()])), [""; 0]);
+    }
+
+    #[test]
+    fn the_gate_has_each_suite_that_an_ordinary_run_may_leave_out() {
+        let mut both = ordinary(Some(&[]), &[]);
+        both.extend(named(&["gate"]).unwrap());
+        assert_eq!(both.len(), full().len());
+    }
+
+    #[test]
+    fn every_run_has_the_tests_of_each_client_and_installs_each_package() {
+        let names = "test scenarios rust:library rust:command rust:alone go:test go:long python:test \
+            node:test check:clippy go:lint python:lint node:lint install:command install:python \
+            install:node compat:command";
+        let always = ordinary(Some(&[]), &[]);
+        for name in names.split(' ') {
+            assert!(always.iter().any(|suite| suite.name == name), "{name}");
+        }
+    }
+
+    #[test]
+    fn the_budgets_of_every_run_fit_into_25_minutes_on_two_cores() {
+        let always = with_needs(&ordinary(Some(&[]), &[]));
+        let sum: u64 = always.iter().map(|suite| suite.budget).sum();
+        assert!(sum <= 2 * 25 * 60, "{sum} s");
     }
 
     #[test]
     fn a_release_does_not_wait_for_other_peoples_newest_packages() {
         assert!(!named(&["newest"]).unwrap().is_empty());
-        assert!(!with_needs(&all(true)).iter().any(|suite| suite.answers_to("newest")));
+        assert!(!with_needs(&full()).iter().any(|suite| suite.answers_to("newest")));
     }
 
     fn run_for(name: &str) -> Vec<&'static str> {

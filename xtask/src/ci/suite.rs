@@ -1,5 +1,6 @@
 //! What a row of the table of suites says.
 
+use super::cost::Cost;
 use crate::command::CommandFailure;
 use crate::invocation::Invocation;
 
@@ -9,6 +10,8 @@ pub(super) struct Suite {
     /// `GROUP:NAME`, or one word.
     pub(super) name: &'static str,
     pub(super) tier: Tier,
+    /// The seconds of CPU that it may take in a fresh clone.
+    pub(super) budget: u64,
     /// The suites that must have passed. They stand earlier in the table.
     pub(super) needs: &'static [&'static str],
     /// The files whose change can affect it, besides those of the suites that it needs.
@@ -30,6 +33,11 @@ pub(super) enum Tier {
     /// Every run, but with `--since` only if a file of its own `reads` has changed. Its builds take
     /// long, so a change to what it needs is checked by the whole run before a merge.
     Merge,
+    /// The gate, and every run once a file of its own `reads` differs from the last release's. It
+    /// lints code whose dependencies take much longer to analyse than the code itself.
+    Changed,
+    /// The gate, and `--since` if a file of its own `reads` has changed. It rarely fails otherwise.
+    Seldom,
     /// Only a run in which another suite needs it.
     Build,
     /// `--full`, which a release must pass.
@@ -43,6 +51,8 @@ pub(super) enum Tier {
 pub(super) enum Load {
     /// It compiles in `target/debug`, which cargo locks. Other suites wait for the result.
     Builds,
+    /// It compiles Go, of which only one build runs at a time. Other suites wait for the result.
+    BuildsGo,
     /// It needs only processor time, and takes what the others leave.
     Busy,
     /// It mostly waits for servers and programs, in real time.
@@ -57,10 +67,18 @@ impl Suite {
     /// Whether `name` is that of the suite, of its group, or of its tier.
     pub(super) fn answers_to(&self, name: &str) -> bool {
         match name {
-            "gate" => self.tier == Tier::Gate,
+            "gate" => matches!(self.tier, Tier::Changed | Tier::Seldom | Tier::Gate),
             "weekly" => self.tier == Tier::Weekly,
             _ => self.name == name || self.name.split(':').next() == Some(name),
         }
+    }
+
+    pub(super) fn is_over_budget(&self, cost: Cost) -> bool {
+        cost.cpu.as_secs() > self.budget
+    }
+
+    pub(super) fn claims_any(&self, paths: &[String]) -> bool {
+        paths.iter().any(|path| self.claims(path))
     }
 
     /// A claim on a page includes its translation.

@@ -2,48 +2,67 @@
 
 use std::time::Duration;
 
+use super::cost::Cost;
 use super::schedule::Progress;
+use super::slowest;
 use super::suite::Suite;
 use crate::command::NOT_CHECKED;
 
-/// An excerpt of each failed suite's log, and then a line for each suite.
+/// The slowest tests of each suite, an excerpt of each failed one's log, and a line for each suite.
 pub(super) fn of(
     rows: &[(&Suite, Progress)],
     total: Duration,
     log_of: impl Fn(&str) -> String,
 ) -> String {
+    let mut slow_tests = Vec::new();
     let mut excerpts = Vec::new();
     let mut table = vec!["=== suites".to_owned()];
     let mut passed = 0;
     let mut failed = 0;
+    let mut cpu = Duration::ZERO;
     for (suite, result) in rows {
         let name = suite.name;
-        table.push(format!("{name:<20}{}", verdict(*result)));
+        let line = format!("{name:<20}{}", verdict(*result));
+        let (Progress::Passed(cost) | Progress::Failed(cost)) = result else {
+            table.push(line);
+            continue;
+        };
+        let excess = if suite.is_over_budget(*cost) { ", EXCEEDED" } else { "" };
+        table.push(format!("{line}, budget{:>5}{excess}", suite.budget));
+        cpu += cost.cpu;
+        let log = log_of(name);
+        let slowest = slowest::of(&log);
+        if !slowest.is_empty() {
+            slow_tests.push(format!("=== the slowest tests of {name}"));
+            slow_tests.extend(slowest);
+        }
         if let Progress::Failed(_) = result {
             failed += 1;
             excerpts.push(format!("=== from the log of {name}"));
-            excerpts.extend(excerpt(&log_of(name)));
-        }
-        if let Progress::Passed(_) = result {
+            excerpts.extend(excerpt(&log));
+        } else {
             passed += 1;
-            let log = log_of(name);
             let remarks = log.lines().filter(|line| line.starts_with(NOT_CHECKED));
             table.extend(remarks.map(|remark| format!("    {remark}")));
         }
     }
     let skipped = rows.len() - passed - failed;
-    table.push(format!("{:<26}{:>6} s", "in total", total.as_secs()));
+    table.push(format!("{:<26}{}", "in total", shown(Cost { elapsed: total, cpu })));
     table.push(format!("suites: {passed} passed, {failed} failed, {skipped} skipped"));
-    [excerpts, table].concat().join("\n")
+    [slow_tests, excerpts, table].concat().join("\n")
 }
 
 pub(super) fn verdict(result: Progress) -> String {
     match result {
-        Progress::Passed(time) => format!("passed{:>6} s", time.as_secs()),
-        Progress::Failed(time) => format!("FAILED{:>6} s", time.as_secs()),
+        Progress::Passed(cost) => format!("passed{}", shown(cost)),
+        Progress::Failed(cost) => format!("FAILED{}", shown(cost)),
         Progress::Skipped(need) => format!("SKIPPED, since it needs {need}"),
         Progress::Pending | Progress::Running => "UNFINISHED".to_owned(),
     }
+}
+
+fn shown(cost: Cost) -> String {
+    format!("{:>6} s,{:>6} s of CPU", cost.elapsed.as_secs(), cost.cpu.as_secs())
 }
 
 /// The beginning of the first failure, and the last lines.
@@ -70,7 +89,7 @@ const COLUMNS: usize = 400;
 mod tests {
     use std::time::Duration;
 
-    use super::{LINES, excerpt, of};
+    use super::{Cost, LINES, excerpt, of};
     use crate::ci::schedule::Progress;
     use crate::ci::schedule::tests::suite;
     use crate::ci::suite::Load;
@@ -79,28 +98,32 @@ mod tests {
     fn the_summary_has_each_failure_and_each_suite() {
         let [a, b, c, d] = ["a", "b", "c", "d"].map(|name| suite(name, Load::Busy));
         let minute = Duration::from_secs(60);
+        let cheap = Cost { elapsed: minute, cpu: minute / 2 };
+        let costly = Cost { elapsed: 2 * minute, cpu: 4 * minute };
         let rows = [
-            (&a, Progress::Failed(minute)),
-            (&b, Progress::Passed(2 * minute)),
+            (&a, Progress::Failed(cheap)),
+            (&b, Progress::Passed(costly)),
             (&c, Progress::Skipped("a")),
-            (&d, Progress::Failed(minute)),
+            (&d, Progress::Failed(cheap)),
         ];
         let log_of = |name: &str| match name {
-            "b" => "fine\nNOT CHECKED: advisories".to_owned(),
+            "b" => "test fine ... ok <2.0s>\nNOT CHECKED: advisories".to_owned(),
             _ => format!("{name} is broken"),
         };
         let lines = [
+            "=== the slowest tests of b",
+            "     2.0 s  fine",
             "=== from the log of a",
             "a is broken",
             "=== from the log of d",
             "d is broken",
             "=== suites",
-            "a                   FAILED    60 s",
-            "b                   passed   120 s",
+            "a                   FAILED    60 s,    30 s of CPU, budget  100",
+            "b                   passed   120 s,   240 s of CPU, budget  100, EXCEEDED",
             "    NOT CHECKED: advisories",
             "c                   SKIPPED, since it needs a",
-            "d                   FAILED    60 s",
-            "in total                     180 s",
+            "d                   FAILED    60 s,    30 s of CPU, budget  100",
+            "in total                     180 s,   300 s of CPU",
             "suites: 1 passed, 2 failed, 1 skipped",
         ];
         assert_eq!(of(&rows, 3 * minute, log_of).lines().collect::<Vec<_>>(), lines);

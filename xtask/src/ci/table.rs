@@ -2,10 +2,12 @@
 //!
 //! Of the suites that may start, the earliest in the table does. So builds stand before their
 //! users, and long suites before short ones.
+//!
+//! A budget is in seconds of CPU, in a fresh clone with empty caches, on a slow host with two cores.
 
 use super::pages;
-use super::suite::Load::{Alone, Builds, Busy, Crowds, Waits};
-use super::suite::Tier::{Build, First, Gate, Merge, Ordinary, Weekly};
+use super::suite::Load::{Alone, Builds, BuildsGo, Busy, Crowds, Waits};
+use super::suite::Tier::{Build, Changed, First, Gate, Merge, Ordinary, Seldom, Weekly};
 use super::suite::{Paths, Suite};
 use crate::install::{MARIADB, POSTGRES, PROMTOOL, TWEMPROXY};
 use crate::test::built::{self, Part};
@@ -16,96 +18,109 @@ use crate::{compat, first_run, python, soak, stacks, system, test};
 #[rustfmt::skip]
 pub(super) const SUITES: &[Suite] = &[
     // These take seconds, and find the most frequent mistakes.
-    Suite { name: "check:fmt", tier: First, needs: &[], reads: ALL_RUST, load: Busy, run: checks::fmt },
-    Suite { name: "check:tidy", tier: First, needs: &[], reads: &[MANUAL, FOR_CONTRIBUTORS], load: Busy, run: checks::tidy },
-    Suite { name: "rust:xtask", tier: First, needs: &[], reads: &[], load: Builds, run: built::of_xtask },
-    Suite { name: "go:fmt", tier: First, needs: &[], reads: &[GO, GO_TESTS, DRIVERS, STACKS], load: Busy, run: go::fmt },
-    Suite { name: "python:fmt", tier: First, needs: &[], reads: &[PYTHON, PYTHON_TESTS, CAPTURE, DRIVERS, STACKS, TUTORIAL_SHOP], load: Busy, run: python::fmt },
-    Suite { name: "build:node", tier: First, needs: &[], reads: &[NODE], load: Busy, run: node::install_tools },
-    Suite { name: "node:fmt", tier: First, needs: &["build:node"], reads: &[NODE_TESTS, DRIVERS, STACKS], load: Busy, run: node::fmt },
-    Suite { name: "check:page", tier: First, needs: &[], reads: &[COMMAND], load: Busy, run: page::check },
+    Suite { name: "check:fmt", tier: First, budget: 0, needs: &[], reads: ALL_RUST, load: Busy, run: checks::fmt },
+    Suite { name: "check:tidy", tier: First, budget: 0, needs: &[], reads: &[MANUAL, FOR_CONTRIBUTORS], load: Busy, run: checks::tidy },
+    Suite { name: "rust:xtask", tier: First, budget: 0, needs: &[], reads: &[], load: Builds, run: built::of_xtask },
+    Suite { name: "go:fmt", tier: First, budget: 0, needs: &[], reads: &[GO, GO_TESTS, DRIVERS, STACKS], load: Busy, run: go::lint::fmt },
+    Suite { name: "python:fmt", tier: First, budget: 0, needs: &[], reads: &[PYTHON, PYTHON_TESTS, CAPTURE, DRIVERS, STACKS, TUTORIAL_SHOP], load: Busy, run: python::fmt },
+    Suite { name: "build:node", tier: First, budget: 0, needs: &[], reads: &[NODE], load: Busy, run: node::install_tools },
+    Suite { name: "node:fmt", tier: First, budget: 0, needs: &["build:node"], reads: &[NODE_TESTS, DRIVERS, STACKS], load: Busy, run: node::fmt },
+    Suite { name: "check:page", tier: First, budget: 0, needs: &[], reads: &[COMMAND], load: Busy, run: page::check },
 
     // The README's test command needs no preparation, as on a newcomer's host.
-    Suite { name: "test", tier: Ordinary, needs: &[], reads: &[COMMAND, LIBRARY, TESTKIT, WORLD, COMMAND_TESTS, LIBRARY_TESTS], load: Waits, run: test::basic::run },
+    Suite { name: "test", tier: Ordinary, budget: 0, needs: &[], reads: &[COMMAND, LIBRARY, TESTKIT, WORLD, COMMAND_TESTS, LIBRARY_TESTS], load: Waits, run: test::basic::run },
 
     // Programs of the host. `build:servers` has all, and the others spare a suite those that it
     // does not use. A suite that needs only one Redis or Valkey fetches that itself, without root.
-    Suite { name: "build:servers", tier: Build, needs: &[], reads: &[], load: Waits, run: |it| install::all(it.options) },
-    Suite { name: "build:databases", tier: Build, needs: &[], reads: &[], load: Waits, run: |it| install::programs(it.options, &[POSTGRES, MARIADB]) },
-    Suite { name: "build:twemproxy", tier: Build, needs: &[], reads: &[], load: Waits, run: |it| install::programs(it.options, &[TWEMPROXY]) },
-    Suite { name: "build:promtool", tier: Build, needs: &[], reads: &[], load: Waits, run: |it| install::programs(it.options, &[PROMTOOL]) },
+    Suite { name: "build:servers", tier: Build, budget: 0, needs: &[], reads: &[], load: Waits, run: |it| install::all(it.options) },
+    Suite { name: "build:databases", tier: Build, budget: 0, needs: &[], reads: &[], load: Waits, run: |it| install::programs(it.options, &[POSTGRES, MARIADB]) },
+    Suite { name: "build:twemproxy", tier: Build, budget: 0, needs: &[], reads: &[], load: Waits, run: |it| install::programs(it.options, &[TWEMPROXY]) },
+    Suite { name: "build:promtool", tier: Build, budget: 0, needs: &[], reads: &[], load: Waits, run: |it| install::programs(it.options, &[PROMTOOL]) },
 
     // Builds. Those named `install` run the README's lines, and the later suites test the results.
-    Suite { name: "build:system", tier: Build, needs: &[], reads: &[LIBRARY, TESTKIT, SYSTEM], load: Builds, run: system::build },
-    Suite { name: "install:command", tier: Ordinary, needs: &[], reads: &[LIBRARY, COMMAND, README], load: Builds, run: installed::command },
-    Suite { name: "install:python", tier: Ordinary, needs: &[], reads: &[LIBRARY, BRIDGE, PYTHON, README], load: Builds, run: installed::python },
-    Suite { name: "build:rust", tier: Build, needs: SERVERS, reads: &[LIBRARY, TESTKIT], load: Builds, run: built::build },
-    Suite { name: "install:node", tier: Ordinary, needs: &["build:node"], reads: &[LIBRARY, BRIDGE, README], load: Builds, run: installed::node },
-    Suite { name: "build:releases", tier: Build, needs: &["build:system"], reads: &[], load: Builds, run: system::build_releases },
-    Suite { name: "install:git", tier: Merge, needs: &["install:command"], reads: &[README], load: Builds, run: installed::command_from_git },
-    Suite { name: "build:go", tier: Build, needs: &[], reads: &[GO], load: Busy, run: go::build },
-    Suite { name: "build:optimized", tier: Build, needs: SERVERS, reads: &[LIBRARY, TESTKIT, SYSTEM], load: Builds, run: built::build_optimized },
-    Suite { name: "build:stacks", tier: Build, needs: &["build:servers", "build:go"], reads: &[STACKS], load: Busy, run: stacks::build },
-    Suite { name: "build:examples", tier: Build, needs: &[], reads: &[LIBRARY, TESTKIT, EXAMPLES, DRIVERS], load: Busy, run: deep::build_examples },
+    Suite { name: "build:system", tier: Build, budget: 0, needs: &[], reads: &[LIBRARY, TESTKIT, SYSTEM], load: Builds, run: system::build },
+    Suite { name: "install:command", tier: Ordinary, budget: 0, needs: &[], reads: &[LIBRARY, COMMAND, README], load: Builds, run: installed::command },
+    Suite { name: "install:python", tier: Ordinary, budget: 0, needs: &[], reads: &[LIBRARY, BRIDGE, PYTHON, README], load: Builds, run: installed::python },
+    Suite { name: "build:rust", tier: Build, budget: 0, needs: SERVERS, reads: &[LIBRARY, TESTKIT], load: Builds, run: built::build },
+    Suite { name: "install:node", tier: Ordinary, budget: 0, needs: &["build:node"], reads: &[LIBRARY, BRIDGE, README], load: Builds, run: installed::node },
+    Suite { name: "build:releases", tier: Build, budget: 0, needs: &["build:system"], reads: &[], load: Builds, run: system::build_releases },
+    Suite { name: "install:git", tier: Seldom, budget: 0, needs: &["install:command"], reads: &[README], load: Builds, run: installed::command_from_git },
+    Suite { name: "build:gate", tier: Build, budget: 0, needs: SERVERS, reads: &[LIBRARY, TESTKIT, SYSTEM], load: Builds, run: built::build_for_the_gate },
+    Suite { name: "build:go", tier: Build, budget: 0, needs: &[], reads: &[GO], load: BuildsGo, run: go::test::build },
+    Suite { name: "build:race", tier: Build, budget: 0, needs: &[], reads: &[GO], load: BuildsGo, run: go::test::build_with_race_detector },
+    Suite { name: "build:integration", tier: Build, budget: 0, needs: &["build:go"], reads: &[GO_USER], load: BuildsGo, run: go::test::build_integration },
+    Suite { name: "build:stacks", tier: Build, budget: 0, needs: &["build:servers", "build:go"], reads: &[STACKS], load: Busy, run: stacks::build },
+    Suite { name: "build:examples", tier: Build, budget: 0, needs: &[], reads: &[LIBRARY, TESTKIT, EXAMPLES, DRIVERS], load: Busy, run: deep::build_examples },
 
     // Tests in real time.
-    Suite { name: "python:test", tier: Ordinary, needs: FOR_PYTHON, reads: &[PYTHON_TESTS, FIXTURES, pages::PYTHON], load: Waits, run: python::test },
-    Suite { name: "go:test", tier: Ordinary, needs: &["build:system", "build:go"], reads: &[GO_TESTS, CASES, FIXTURES, pages::GO], load: Waits, run: go::test },
-    Suite { name: "rust:library", tier: Ordinary, needs: RUST, reads: &[LIBRARY_TESTS, CASES, FIXTURES, pages::LIBRARY], load: Crowds, run: |it| built::run(Part::Library, it) },
-    Suite { name: "rust:alone", tier: Ordinary, needs: RUST, reads: &[COMMAND, COMMAND_TESTS], load: Crowds, run: |it| built::run(Part::Alone, it) },
-    Suite { name: "rust:command", tier: Ordinary, needs: RUST, reads: &[COMMAND, COMMAND_TESTS, FIXTURES, pages::COMMAND, MONITORING], load: Waits, run: |it| built::run(Part::Command, it) },
-    Suite { name: "rust:lua", tier: Ordinary, needs: RUST, reads: &[CORE_TESTS], load: Waits, run: |it| built::run(Part::Lua, it) },
-    Suite { name: "compat:command", tier: Merge, needs: &["build:servers", "build:releases", "install:command", "build:go"], reads: &[SYSTEM, DRIVERS], load: Waits, run: system::compat },
-    Suite { name: "node:test", tier: Ordinary, needs: FOR_NODE, reads: &[NODE_TESTS, pages::NODE], load: Waits, run: node::test },
-    Suite { name: "clients", tier: Merge, needs: WITH_RELEASES, reads: &[SYSTEM, DRIVERS], load: Waits, run: system::clients },
-    Suite { name: "rust:unit", tier: Ordinary, needs: RUST, reads: &[COMMAND, BRIDGE, DEMO, SYSTEM, CASES, SEEDS, pages::UNIT], load: Waits, run: |it| built::run(Part::Unit, it) },
-    Suite { name: "integration:go", tier: Merge, needs: FOR_GO_INTEGRATION, reads: &[GO_TESTS, FIXTURES, MONITORING, pages::GO_INTEGRATION], load: Waits, run: go::test_integration },
-    Suite { name: "compat:python", tier: Merge, needs: FOR_PYTHON, reads: &[SIGNATURES], load: Waits, run: compat::python },
-    Suite { name: "compat:go", tier: Merge, needs: &["build:system", "build:go"], reads: &[SIGNATURES], load: Busy, run: compat::go },
-    Suite { name: "compat:node", tier: Merge, needs: FOR_NODE, reads: &[SIGNATURES], load: Waits, run: compat::node },
+    Suite { name: "go:long", tier: Ordinary, budget: 0, needs: &["build:go"], reads: &[CASES], load: Waits, run: go::test::long },
+    Suite { name: "python:test", tier: Ordinary, budget: 0, needs: FOR_PYTHON, reads: &[PYTHON_TESTS, FIXTURES, pages::PYTHON], load: Waits, run: python::test },
+    Suite { name: "go:test", tier: Ordinary, budget: 0, needs: &["build:system", "build:race", "build:go"], reads: &[GO_TESTS, CASES, FIXTURES, pages::GO], load: Waits, run: go::test::ordinary },
+    Suite { name: "rust:library", tier: Ordinary, budget: 0, needs: RUST, reads: &[LIBRARY_TESTS, CASES, FIXTURES, pages::LIBRARY], load: Crowds, run: |it| built::run(Part::Library, it) },
+    Suite { name: "rust:alone", tier: Ordinary, budget: 0, needs: RUST, reads: &[COMMAND, COMMAND_TESTS], load: Crowds, run: |it| built::run(Part::Alone, it) },
+    Suite { name: "rust:command", tier: Ordinary, budget: 0, needs: RUST, reads: &[COMMAND, COMMAND_TESTS, FIXTURES, pages::COMMAND, MONITORING], load: Waits, run: |it| built::run(Part::Command, it) },
+    Suite { name: "compat:command", tier: Merge, budget: 0, needs: &["build:servers", "build:releases", "install:command", "build:go"], reads: &[SYSTEM, DRIVERS], load: Waits, run: system::compat },
+    Suite { name: "node:test", tier: Ordinary, budget: 0, needs: FOR_NODE, reads: &[NODE_TESTS, pages::NODE], load: Waits, run: node::test },
+    Suite { name: "clients", tier: Merge, budget: 0, needs: WITH_RELEASES, reads: &[SYSTEM, DRIVERS], load: Waits, run: system::clients },
+    Suite { name: "rust:lua", tier: Ordinary, budget: 0, needs: RUST, reads: &[CORE_TESTS], load: Waits, run: built::lua },
+    Suite { name: "rust:unit", tier: Ordinary, budget: 0, needs: RUST, reads: &[COMMAND, BRIDGE, DEMO, SYSTEM, CASES, SEEDS, pages::UNIT], load: Waits, run: |it| built::run(Part::Unit, it) },
 
     // Checks, and tests that do not depend on the clock.
-    Suite { name: "check:clippy", tier: Ordinary, needs: &[], reads: ALL_RUST, load: Busy, run: checks::clippy },
-    Suite { name: "scenarios", tier: Merge, needs: &["test"], reads: &[LIBRARY, WORLD], load: Busy, run: test::basic::other_scenarios },
-    Suite { name: "go:loops", tier: Merge, needs: &["build:go"], reads: &[GO, GO_TESTS], load: Busy, run: go::test_loops },
-    Suite { name: "go:lint", tier: Ordinary, needs: &["build:go"], reads: &[GO_TESTS, DRIVERS, STACKS], load: Busy, run: go::lint },
-    Suite { name: "rust:doc", tier: Ordinary, needs: RUST, reads: &[pages::DOC_TESTS], load: Builds, run: built::doc_tests },
-    Suite { name: "python:lint", tier: Ordinary, needs: &["install:python"], reads: &[PYTHON_TESTS, CAPTURE, DRIVERS, SIGNATURES, STACKS, TUTORIAL_SHOP], load: Busy, run: python::lint },
-    Suite { name: "node:lint", tier: Ordinary, needs: &["build:node"], reads: &[NODE_TESTS, DRIVERS, STACKS], load: Busy, run: node::lint },
-    Suite { name: "compat:rust", tier: Merge, needs: &["build:system"], reads: &[SYSTEM, SIGNATURES], load: Busy, run: compat::rust },
-    Suite { name: "check:outside", tier: Merge, needs: &["check:clippy"], reads: &[EXAMPLES, DRIVERS], load: Busy, run: checks::outside_the_workspace },
-    Suite { name: "check:scripts", tier: Ordinary, needs: &[], reads: &[LUA, SHELL], load: Busy, run: checks::scripts },
-    Suite { name: "check:deny", tier: Ordinary, needs: &[], reads: &[LIBRARY, COMMAND, BRIDGE, PYTHON, NODE, DEMO, TOOLS, &["deny.toml"]], load: Busy, run: dependencies::deny },
+    Suite { name: "check:clippy", tier: Ordinary, budget: 0, needs: &[], reads: ALL_RUST, load: Busy, run: checks::clippy },
+    Suite { name: "go:lint", tier: Ordinary, budget: 0, needs: &["build:go"], reads: &[SHOP], load: Busy, run: go::lint::product },
+    Suite { name: "scenarios", tier: Merge, budget: 0, needs: RUST, reads: &[LIBRARY, WORLD], load: Busy, run: test::scenarios::run },
+    Suite { name: "rust:doc", tier: Ordinary, budget: 0, needs: RUST, reads: &[pages::DOC_TESTS], load: Builds, run: built::doc_tests },
+    Suite { name: "python:lint", tier: Ordinary, budget: 0, needs: &["install:python"], reads: &[PYTHON_TESTS, CAPTURE, DRIVERS, SIGNATURES, STACKS, TUTORIAL_SHOP], load: Busy, run: python::lint },
+    Suite { name: "node:lint", tier: Ordinary, budget: 0, needs: &["build:node"], reads: &[NODE_TESTS, DRIVERS, STACKS], load: Busy, run: node::lint },
+    Suite { name: "check:scripts", tier: Ordinary, budget: 0, needs: &[], reads: &[LUA, SHELL], load: Busy, run: checks::scripts },
+    Suite { name: "check:deny", tier: Ordinary, budget: 0, needs: &[], reads: &[LIBRARY, COMMAND, BRIDGE, PYTHON, NODE, DEMO, TOOLS, &["deny.toml"]], load: Busy, run: dependencies::deny },
 
-    // The release gate.
-    Suite { name: "stacks", tier: Gate, needs: WITH_STACKS, reads: &[MANUAL], load: Waits, run: stacks::test },
-    Suite { name: "go:crowds", tier: Gate, needs: &["build:go"], reads: &[CASES], load: Waits, run: go::test_crowds },
-    Suite { name: "rust:real", tier: Gate, needs: OPTIMIZED, reads: &[WORLD], load: Waits, run: |it| built::run(Part::Real, it) },
-    Suite { name: "full:examples", tier: Gate, needs: &["build:databases", "build:system", "build:examples"], reads: &[], load: Waits, run: deep::examples },
-    Suite { name: "full:stacks", tier: Gate, needs: &["build:system", "build:stacks"], reads: &[MANUAL, NODE, BRIDGE], load: Builds, run: stacks::with_slow_builds },
-    Suite { name: "rust:models", tier: Gate, needs: OPTIMIZED, reads: &[MODELS], load: Busy, run: |it| built::run(Part::Models, it) },
-    Suite { name: "rust:world", tier: Gate, needs: OPTIMIZED, reads: &[WORLD], load: Busy, run: |it| built::run(Part::World, it) },
-    Suite { name: "rust:bench", tier: Gate, needs: OPTIMIZED, reads: &[BENCH, MANUAL, FIGURES], load: Busy, run: |it| built::run(Part::Bench, it) },
-    Suite { name: "check:plain", tier: Gate, needs: &[], reads: &[LIBRARY, COMMAND], load: Busy, run: checks::without_features },
-    Suite { name: "check:doc", tier: Gate, needs: &[], reads: &[LIBRARY], load: Busy, run: checks::doc },
-    Suite { name: "full:first-run", tier: Gate, needs: &[], reads: &[LIBRARY, COMMAND, DEMO, MANUAL], load: Busy, run: first_run::run },
-    Suite { name: "full:cross", tier: Gate, needs: &[], reads: ALL_RUST, load: Busy, run: cross::all },
-    Suite { name: "full:plans", tier: Gate, needs: OPTIMIZED, reads: &[WORLD], load: Busy, run: soak::plans },
-    Suite { name: "go:plans", tier: Gate, needs: &["build:go"], reads: &[GO_TESTS], load: Busy, run: go::search_plans },
-    Suite { name: "faults", tier: Gate, needs: WITH_OPTIMIZED, reads: &[DRIVERS], load: Alone, run: system::faults },
-    Suite { name: "full:migration", tier: Gate, needs: CLIENTS, reads: &[DRIVERS], load: Alone, run: system::migration },
-    Suite { name: "full:faults", tier: Gate, needs: WITH_OPTIMIZED, reads: &[DRIVERS], load: Alone, run: system::all_faults },
+    // The linters of the code that uses large libraries of other people.
+    Suite { name: "go:lint-user", tier: Changed, budget: 0, needs: &["go:lint"], reads: &[GO_USER], load: Busy, run: |it| go::lint::module(go::USER, it) },
+    Suite { name: "go:lint-drivers", tier: Changed, budget: 0, needs: &["go:lint"], reads: &[&["testing/drivers/go/"]], load: Busy, run: |it| go::lint::module(go::DRIVERS, it) },
+    Suite { name: "go:lint-stacks", tier: Changed, budget: 0, needs: &["go:lint"], reads: &[&["testing/stacks/go/"]], load: Busy, run: |it| go::lint::module(go::STACKS, it) },
+    Suite { name: "check:examples", tier: Changed, budget: 0, needs: &["check:clippy"], reads: &[CODE_OF_EXAMPLES], load: Busy, run: checks::examples },
+    Suite { name: "check:drivers", tier: Changed, budget: 0, needs: &["check:clippy"], reads: &[CODE_OF_RUST_DRIVERS], load: Busy, run: checks::drivers },
+
+    // The part of the release gate that `--since` also runs.
+    Suite { name: "go:race", tier: Seldom, budget: 0, needs: &["build:race"], reads: &[GO], load: Waits, run: go::test::long_with_race_detector },
+    Suite { name: "rust:lua-long", tier: Seldom, budget: 0, needs: RUST, reads: &[SCRIPTS_AND_MODEL, CORE_TESTS], load: Waits, run: built::long_lua },
+    Suite { name: "integration:go", tier: Seldom, budget: 0, needs: FOR_GO_INTEGRATION, reads: &[GO_USER, GO_FOR_LIBRARIES, FIXTURES, MONITORING, pages::GO_INTEGRATION], load: Waits, run: go::test::integration },
+    Suite { name: "compat:python", tier: Seldom, budget: 0, needs: FOR_PYTHON, reads: &[PYTHON, SIGNATURES], load: Waits, run: compat::python },
+    Suite { name: "compat:node", tier: Seldom, budget: 0, needs: FOR_NODE, reads: &[NODE, SIGNATURES], load: Waits, run: compat::node },
+    Suite { name: "compat:go", tier: Seldom, budget: 0, needs: &["build:system", "build:integration"], reads: &[GO_API, SIGNATURES], load: Busy, run: compat::go },
+    Suite { name: "compat:rust", tier: Seldom, budget: 0, needs: &["build:system"], reads: &[LIBRARY, RELEASES, SIGNATURES], load: Busy, run: compat::rust },
+    Suite { name: "go:loops", tier: Seldom, budget: 0, needs: &["build:go"], reads: &[GO], load: Busy, run: go::test::loops },
+
+    // The rest of the gate.
+    Suite { name: "stacks", tier: Gate, budget: 0, needs: WITH_STACKS, reads: &[MANUAL], load: Waits, run: stacks::test },
+    Suite { name: "go:crowds", tier: Gate, budget: 0, needs: &["build:race"], reads: &[CASES], load: Waits, run: go::test::crowds },
+    Suite { name: "rust:real", tier: Gate, budget: 0, needs: RUST, reads: &[WORLD], load: Waits, run: |it| built::run(Part::Real, it) },
+    Suite { name: "full:examples", tier: Gate, budget: 0, needs: &["build:databases", "build:system", "build:examples"], reads: &[], load: Waits, run: deep::examples },
+    Suite { name: "full:stacks", tier: Gate, budget: 0, needs: &["build:system", "build:stacks"], reads: &[MANUAL, NODE, BRIDGE], load: Builds, run: stacks::with_slow_builds },
+    Suite { name: "rust:models", tier: Gate, budget: 0, needs: GATE, reads: &[MODELS], load: Busy, run: |it| built::run(Part::Models, it) },
+    Suite { name: "rust:world", tier: Gate, budget: 0, needs: RUST, reads: &[WORLD], load: Busy, run: |it| built::run(Part::World, it) },
+    Suite { name: "rust:bench", tier: Gate, budget: 0, needs: GATE, reads: &[BENCH, MANUAL, FIGURES], load: Busy, run: |it| built::run(Part::Bench, it) },
+    Suite { name: "check:plain", tier: Gate, budget: 0, needs: &[], reads: &[LIBRARY, COMMAND], load: Busy, run: checks::without_features },
+    Suite { name: "check:doc", tier: Gate, budget: 0, needs: &[], reads: &[LIBRARY], load: Busy, run: checks::doc },
+    Suite { name: "full:first-run", tier: Gate, budget: 0, needs: &[], reads: &[LIBRARY, COMMAND, DEMO, MANUAL], load: Busy, run: first_run::run },
+    Suite { name: "full:cross", tier: Gate, budget: 0, needs: &[], reads: ALL_RUST, load: Busy, run: cross::all },
+    Suite { name: "full:plans", tier: Gate, budget: 0, needs: RUST, reads: &[WORLD], load: Busy, run: soak::plans },
+    Suite { name: "go:plans", tier: Gate, budget: 0, needs: &["build:go"], reads: &[GO_TESTS], load: Busy, run: go::test::search_plans },
+    Suite { name: "faults", tier: Gate, budget: 0, needs: FOR_FAULTS, reads: &[DRIVERS], load: Alone, run: system::faults },
+    Suite { name: "full:migration", tier: Gate, budget: 0, needs: CLIENTS, reads: &[DRIVERS], load: Alone, run: system::migration },
+    Suite { name: "full:faults", tier: Gate, budget: 0, needs: FOR_FAULTS, reads: &[DRIVERS], load: Alone, run: system::all_faults },
 
     // Only a change of a platform's code is likely to affect these.
-    Suite { name: "full:portable", tier: Weekly, needs: SERVERS, reads: ALL_RUST, load: Crowds, run: test::portable::run },
-    Suite { name: "full:wine", tier: Weekly, needs: SERVERS, reads: &[LIBRARY, LIBRARY_TESTS, TESTKIT], load: Crowds, run: test::windows::run },
+    Suite { name: "full:portable", tier: Weekly, budget: 0, needs: SERVERS, reads: ALL_RUST, load: Crowds, run: test::portable::run },
+    Suite { name: "full:wine", tier: Weekly, budget: 0, needs: SERVERS, reads: &[LIBRARY, LIBRARY_TESTS, TESTKIT], load: Crowds, run: test::windows::run },
 
     // Other people's releases can fail these at any time.
-    Suite { name: "newest:rust", tier: Weekly, needs: &[], reads: &[LIBRARY, COMMAND], load: Busy, run: newest::rust },
-    Suite { name: "newest:python", tier: Weekly, needs: FOR_PYTHON, reads: &[PYTHON_TESTS, FIXTURES], load: Waits, run: newest::python },
-    Suite { name: "newest:node", tier: Weekly, needs: FOR_NODE, reads: &[NODE_TESTS], load: Waits, run: newest::node },
-    Suite { name: "newest:go", tier: Weekly, needs: &["build:databases", "build:promtool", "build:system", "install:command"], reads: &[GO, GO_TESTS, FIXTURES], load: Waits, run: newest::go },
-    Suite { name: "newest:stacks", tier: Weekly, needs: WITH_STACKS, reads: &[MANUAL], load: Waits, run: stacks::with_newest },
+    Suite { name: "newest:rust", tier: Weekly, budget: 0, needs: &[], reads: &[LIBRARY, COMMAND], load: Busy, run: newest::rust },
+    Suite { name: "newest:python", tier: Weekly, budget: 0, needs: FOR_PYTHON, reads: &[PYTHON_TESTS, FIXTURES], load: Waits, run: newest::python },
+    Suite { name: "newest:node", tier: Weekly, budget: 0, needs: FOR_NODE, reads: &[NODE_TESTS], load: Waits, run: newest::node },
+    Suite { name: "newest:go", tier: Weekly, budget: 0, needs: &["build:databases", "build:promtool", "build:system", "install:command"], reads: &[GO, GO_TESTS, FIXTURES], load: Waits, run: newest::go },
+    Suite { name: "newest:stacks", tier: Weekly, budget: 0, needs: WITH_STACKS, reads: &[MANUAL], load: Waits, run: stacks::with_newest },
 ];
 
 /// Any change affects these suites. That is no claim to know what else a file affects.
@@ -122,24 +137,21 @@ pub(super) const WITHOUT_ARGUMENTS: &[&str] = &[
 // What several suites need.
 const SERVERS: &[&str] = &["build:servers"];
 const RUST: &[&str] = &["build:rust"];
-const OPTIMIZED: &[&str] = &["build:optimized"];
+const GATE: &[&str] = &["build:gate"];
 const FOR_PYTHON: &[&str] =
     &["build:databases", "build:twemproxy", "build:system", "install:command", "install:python"];
 const FOR_NODE: &[&str] = &["build:databases", "build:system", "install:node"];
 const FOR_GO_INTEGRATION: &[&str] =
-    &["build:databases", "build:promtool", "build:system", "install:command", "build:go"];
+    &["build:databases", "build:promtool", "build:system", "install:command", "build:integration"];
 #[rustfmt::skip]
 const CLIENTS: &[&str] = &[
     "build:servers", "build:system", "install:command", "install:python", "install:node",
     "build:go",
 ];
-const WITH_OPTIMIZED: &[&str] = &[
-    "build:optimized",
-    "build:releases",
-    "install:command",
-    "install:python",
-    "install:node",
-    "build:go",
+#[rustfmt::skip]
+const FOR_FAULTS: &[&str] = &[
+    "build:servers", "build:releases", "install:command", "install:python", "install:node",
+    "build:go", "build:race",
 ];
 const WITH_STACKS: &[&str] =
     &["build:system", "install:command", "install:python", "install:node", "build:stacks"];
@@ -157,7 +169,12 @@ const BRIDGE: Paths = &["bindings/bridge/"];
 const PYTHON: Paths = &["bindings/python/", "!bindings/python/tests/"];
 const NODE: Paths = &["bindings/node/", "package.json", "!bindings/node/test/"];
 const GO: Paths = &["go/"];
+const GO_API: Paths = &["go/", "!go/internal/", "!go/scripts/"];
+/// The parts of the Go client that are only used together with other people's libraries.
+const GO_FOR_LIBRARIES: Paths =
+    &["go/data_fence.go", "go/gocron/", "go/internal/sqlfence/", "go/metrics.go"];
 const LUA: Paths = &["go/scripts/"];
+const SCRIPTS_AND_MODEL: Paths = &["crates/core/src/script/", "crates/core/src/row/"];
 const DEMO: Paths = &["examples/demo/"];
 
 // Its tests and their tools.
@@ -168,6 +185,8 @@ const PYTHON_TESTS: Paths =
     &["bindings/python/tests/", "examples/python/", "mypy.ini", "ruff.toml"];
 const NODE_TESTS: Paths = &["bindings/node/test/", "examples/node/"];
 const GO_TESTS: Paths = &["testing/go/", "examples/shop/"];
+const GO_USER: Paths = &["testing/go/"];
+const SHOP: Paths = &["examples/shop/"];
 const BENCH: Paths = &["testing/bench/"];
 const CAPTURE: Paths = &["testing/fixtures/capture.py"];
 const FIXTURES: Paths =
@@ -182,6 +201,9 @@ const CASES: Paths = &[
     "testing/topology/",
 ];
 const DRIVERS: Paths = &["testing/drivers/", "!testing/drivers/README.md"];
+const CODE_OF_RUST_DRIVERS: Paths =
+    &["testing/drivers/rust/src/", "testing/drivers/seller/src/", "testing/drivers/seller/tests/"];
+const RELEASES: Paths = &["testing/system/src/releases/", "testing/system/last-release"];
 const SIGNATURES: Paths = &["testing/system/signatures/"];
 const MODELS: Paths = &["testing/models/"];
 const SEEDS: Paths = &["fuzz/"];
@@ -212,6 +234,7 @@ const TUTORIAL_SHOP: Paths = &["docs/examples/shop.py"];
 const SHELL: Paths = &["docs/examples/nightly.sh", "docs/examples/sentinel-failover.sh"];
 const MONITORING: Paths = &["examples/monitoring/"];
 const EXAMPLES: Paths = &["examples/postgres/", "examples/service/"];
+const CODE_OF_EXAMPLES: Paths = &["examples/postgres/src/", "examples/service/src/"];
 const FOR_CONTRIBUTORS: Paths = &[
     "ARCHITECTURE.md",
     "CHANGELOG.md",

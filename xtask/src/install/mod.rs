@@ -141,8 +141,7 @@ pub(crate) fn go_program(package: &str, to: &Path) -> Result<(), CommandFailure>
     println!("installing {package} with go");
     directory::create(to, |dir| {
         let mut go = Command::new("go");
-        // CI's flags would turn optimization off.
-        go.env_remove("GOFLAGS").env("CGO_ENABLED", "0").env("GOBIN", dir);
+        go.env("CGO_ENABLED", "0").env("GOBIN", dir);
         run_quietly(go.args(["install", package])).map(drop)
     })
 }

@@ -1,11 +1,10 @@
-//! `cargo xtask test`: the tests that anybody can run, in two minutes and with one server. The suite
-//! `scenarios` runs the longer stories with the same build.
+//! `cargo xtask test`: the tests that anybody can run, in two minutes and with one server.
 
 use std::path::Path;
 use std::process::Command;
 
-use super::many_at_once;
 use super::report::Report;
+use super::{UNSTABLE_OPTIONS, WITH_TIMES, many_at_once, scenarios};
 use crate::command::{self, CommandFailure, cargo, without_tls};
 use crate::install::{self, servers};
 use crate::invocation::Invocation;
@@ -15,22 +14,13 @@ pub(crate) fn run(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
     let mut report = Report::default();
     let server = report.phase("server", servers::one)?;
     report.phase("compiling", compile)?;
-    report.tests("tests", at_server(&server).args(invocation.args))?;
+    report.tests("tests", at_server(&server).args(WITH_TIMES).args(invocation.args))?;
     let mut scenarios = tests_of(&[SCENARIOS]);
     if invocation.args.is_empty() {
-        scenarios.args(FIRST_SCENARIOS);
+        scenarios.args(scenarios::BASIC);
     }
-    report.tests("scenarios", scenarios.args(invocation.args))?;
+    report.tests("scenarios", scenarios.args(WITH_TIMES).args(invocation.args))?;
     report.finish(LEFT_OUT)
-}
-
-/// Runs the scenarios that [`run`] leaves out, except the crowds.
-pub(crate) fn other_scenarios(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
-    let mut report = Report::default();
-    let mut scenarios = tests_of(&[SCENARIOS]);
-    scenarios.args(FIRST_SCENARIOS.iter().chain(&CROWDS).flat_map(|module| ["--skip", module]));
-    report.tests("scenarios", scenarios.args(invocation.args))?;
-    report.finish_without_ignored()
 }
 
 pub(crate) fn compile() -> Result<(), CommandFailure> {
@@ -48,7 +38,8 @@ pub(crate) fn at_server(server: &Path) -> Command {
 
 fn tests_of(targets: &[&str]) -> Command {
     let mut tests = cargo_test(targets);
-    tests.args(["--no-fail-fast", "--"]);
+    let runner = format!("target.'cfg(all())'.runner = ['env', '{UNSTABLE_OPTIONS}=1']");
+    tests.args(["--config", &runner, "--no-fail-fast", "--"]);
     tests
 }
 
@@ -77,35 +68,6 @@ const AT_SERVER: [&str; 2] = ["contract", "main_paths"];
 /// The test program with the scenarios on virtual time.
 const SCENARIOS: &str = "scenarios";
 
-/// The modules of the scenarios that the README's command runs.
-const FIRST_SCENARIOS: [&str; 8] = [
-    // A lock, its loss, and its queue.
-    "lease::losses::",
-    "lease::lost_replies::",
-    "waiting::order::",
-    // Guarded writes.
-    "data::outcomes::",
-    "data::replicas::",
-    // Jobs.
-    "handles::jobs::",
-    // Failovers.
-    "replicas::sentinels::",
-    "routing::failover::",
-];
-
-/// These modules are too slow without optimization, so only the gate's `rust:world` runs them.
-const CROWDS: [&str; 9] = [
-    "lease::backlog::",
-    "quorum::crowds::",
-    "quorum::minority::",
-    "quorum::other_libraries::",
-    "routing::sick_shard::",
-    "topology::conditions::",
-    "waiting::blocked_shares::",
-    "waiting::overload",
-    "waiting::shapes",
-];
-
 const LEFT_OUT: &str = "\
 These were the library's contract and the command's main paths on a real server, and scenarios on
 virtual time for a lock, guarded writes, a job and failovers. `cargo xtask scenarios` has more.
@@ -113,18 +75,8 @@ virtual time for a lock, guarded writes, a job and failovers. `cargo xtask scena
 
 #[cfg(test)]
 mod tests {
-    use super::{CROWDS, FIRST_SCENARIOS, with_selection};
-    use crate::command::{root, run_quietly};
-
-    /// A filter for a renamed module would match nothing, without an error.
-    #[test]
-    fn each_listed_module_of_scenarios_exists() {
-        for module in FIRST_SCENARIOS.into_iter().chain(CROWDS) {
-            let name = module.trim_end_matches(':').replace("::", "/");
-            let path = root().join("testing/world/tests/scenarios").join(name);
-            assert!(path.is_dir() || path.with_extension("rs").is_file(), "{module}");
-        }
-    }
+    use super::with_selection;
+    use crate::command::run_quietly;
 
     #[test]
     fn the_basic_tests_compile_no_cryptography() {

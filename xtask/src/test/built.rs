@@ -7,8 +7,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use super::many_at_once;
 use super::report::Report;
+use super::{UNSTABLE_OPTIONS, WITH_TIMES, many_at_once};
 use crate::command::{CommandFailure, cargo, root, run_quietly};
 use crate::files;
 use crate::invocation::Invocation;
@@ -41,7 +41,7 @@ impl Part {
     /// The suite that compiles its programs.
     fn build(self) -> &'static str {
         match self {
-            Self::Bench | Self::Models | Self::Real | Self::World => OPTIMIZED,
+            Self::Bench | Self::Models => OF_THE_GATE,
             _ => ORDINARY,
         }
     }
@@ -61,21 +61,16 @@ const PARTS: [(&str, Part); 9] = [
 ];
 
 const ORDINARY: &str = "build:rust";
-const OPTIMIZED: &str = "build:optimized";
+const OF_THE_GATE: &str = "build:gate";
 
-/// The packages that the ordinary build leaves to the optimized one.
-const FOR_THE_GATE: [&str; 3] = ["tenure-bench", "tenure-models", "tenure-world"];
-
-/// The `tenure-system` of the optimized build, from the root of the workspace.
-pub(crate) const OPTIMIZED_SYSTEM: &str = "target/optimized/debug/tenure-system";
+/// The packages that the ordinary build leaves to that of the gate.
+const FOR_THE_GATE: [&str; 2] = ["tenure-bench", "tenure-models"];
 
 /// A command of cargo with the packages and settings of the ordinary build.
 pub(crate) fn ordinary_cargo(args: &[&str]) -> Command {
     let mut command = cargo(args);
     command.args(["--profile", "test", "--workspace", "--all-features"]);
     command.args(FOR_THE_GATE.iter().flat_map(|package| ["--exclude", package]));
-    // Optimizing the library takes minutes, and these tests mostly wait for servers.
-    command.args(["--config", "profile.test.package.tenure.opt-level=0"]);
     command
 }
 
@@ -83,15 +78,10 @@ pub(crate) fn build(_: Invocation<'_>) -> Result<(), CommandFailure> {
     compile(ORDINARY, ordinary_cargo(&["build", "--tests", "--examples"]))
 }
 
-/// Compiles what needs a fast library: the simulations, and the crowds of the runs under faults.
-pub(crate) fn build_optimized(_: Invocation<'_>) -> Result<(), CommandFailure> {
+pub(crate) fn build_for_the_gate(_: Invocation<'_>) -> Result<(), CommandFailure> {
     let mut build = cargo(&["build", "--profile", "test", "--tests"]);
     build.args(FOR_THE_GATE.iter().flat_map(|package| ["--package", package]));
-    build.args(["--package", "tenure-system", "--bin", "tenure-system"]);
-    // The builds share their dependencies, but a suite may be using the ordinary `tenure-system`.
-    build.args(["--target-dir", "target/optimized"]);
-    build.env("CARGO_BUILD_BUILD_DIR", root().join("target"));
-    compile(OPTIMIZED, build)
+    compile(OF_THE_GATE, build)
 }
 
 /// Keeps cargo's list of the results.
@@ -106,11 +96,39 @@ pub(crate) fn suite_that_builds(source: &str) -> &'static str {
     Part::of(Path::new(source)).build()
 }
 
-/// Runs all tests of a part, including those that need more than a newcomer's host has.
+/// Runs all tests of a part.
 pub(crate) fn run(part: Part, invocation: Invocation<'_>) -> Result<(), CommandFailure> {
+    run_with(part, &[], invocation)
+}
+
+/// Runs the tests of the Lua scripts, except [`LONG_LUA_TESTS`].
+pub(crate) fn lua(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
+    run_with(Part::Lua, LONG_LUA_TESTS.map(|name| ["--skip", name]).as_flattened(), invocation)
+}
+
+pub(crate) fn long_lua(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
+    run_with(Part::Lua, &LONG_LUA_TESTS, invocation)
+}
+
+/// The property tests with thousands of sequences, and the proof that they find broken scripts.
+/// Each property also has a short run.
+const LONG_LUA_TESTS: [&str; 2] = ["property::long::", "mutants::"];
+
+fn run_with(part: Part, filter: &[&str], invocation: Invocation<'_>) -> Result<(), CommandFailure> {
     let mut programs = programs(part.build(), |source| Part::of(source) == part)?;
     for program in &mut programs {
-        program.arg("--include-ignored");
+        program.args(filter);
+    }
+    run_programs(programs, invocation)
+}
+
+/// Runs the tests of these programs, including those that need more than a newcomer's host has.
+pub(super) fn run_programs(
+    mut programs: Vec<Command>,
+    invocation: Invocation<'_>,
+) -> Result<(), CommandFailure> {
+    for program in &mut programs {
+        program.arg("--include-ignored").args(WITH_TIMES).env(UNSTABLE_OPTIONS, "1");
     }
     run_all(programs, invocation)
 }

@@ -26,8 +26,8 @@ impl Results {
                 self.filtered_out += count(counts, " filtered out;");
             } else if let Some((name, reason)) = line.split_once(" ... ignored, ") {
                 self.ignored_by_reason.entry(reason.to_owned()).or_default().push(name.to_owned());
-            } else if let Some(case) = line.strip_suffix(" ... ok").and_then(case_of) {
-                self.passed_cases.insert(case.to_owned());
+            } else if let Some((test, _time)) = line.split_once(" ... ok") {
+                self.passed_cases.extend(case_of(test).map(str::to_owned));
             }
         }
         // A program that crashes, or does not compile, prints no result.
@@ -76,7 +76,8 @@ mod tests {
     #[test]
     fn only_a_case_that_has_passed_has_repeats() {
         let mut results = Results::default();
-        let output = "test one::a::b ... ok\ntest one::a::c ... FAILED\ntest one::d ... ok\n";
+        let output =
+            "test one::a::b ... ok <1.0s>\ntest one::a::c ... FAILED\ntest one::d ... ok\n";
         results.add(output, false);
         assert!(results.is_repeat("two::a::b"));
         for test in ["two::a::c", "two::other::b", "two::d", "d"] {

@@ -43,55 +43,61 @@ fn an_overloaded_lock_matches_the_model_on_any_server() {
     compare(ServerKind::any(), &overload::sequences(), 40);
 }
 
-#[test]
-fn every_form_of_reply_matches_the_model() {
-    for kind in kinds_or(ServerKind::Valkey91) {
-        let forms = compare(kind, &sequences(), scale(3_334, 10_000));
-        forms.assert_often(&FORMS, kind);
-        forms.assert_often(&[FREE_BATCH], kind);
-    }
-}
+/// The suite `rust:lua-long` selects these runs by the name of their module.
+mod long {
+    use super::*;
 
-#[test]
-fn shares_match_the_model() {
-    for kind in kinds_or(ServerKind::Redis70) {
-        compare(kind, &shares::sequences(), scale(700, 3_000)).assert_often(&FORMS_OF_SHARES, kind);
+    #[test]
+    fn every_form_of_reply_matches_the_model() {
+        for kind in kinds_or(ServerKind::Valkey91) {
+            let forms = compare(kind, &sequences(), scale(3_334, 10_000));
+            forms.assert_often(&FORMS, kind);
+            forms.assert_often(&[FREE_BATCH], kind);
+        }
     }
-}
 
-#[test]
-fn the_fast_paths_of_shares_match_the_model() {
-    for kind in kinds_or(ServerKind::Redis88) {
-        compare(kind, &shares::quiet_sequences(), scale(1_500, 6_000))
-            .assert_often(&FORMS_OF_QUIET_LOCKS, kind);
+    #[test]
+    fn shares_match_the_model() {
+        for kind in kinds_or(ServerKind::Redis70) {
+            compare(kind, &shares::sequences(), scale(700, 3_000))
+                .assert_often(&FORMS_OF_SHARES, kind);
+        }
     }
-}
 
-#[test]
-fn a_busy_semaphore_matches_the_model() {
-    for kind in kinds_or(ServerKind::Valkey91) {
-        compare(kind, &shares::busy_sequences(), scale(300, 3_000));
+    #[test]
+    fn the_fast_paths_of_shares_match_the_model() {
+        for kind in kinds_or(ServerKind::Redis88) {
+            compare(kind, &shares::quiet_sequences(), scale(1_500, 6_000))
+                .assert_often(&FORMS_OF_QUIET_LOCKS, kind);
+        }
     }
-}
 
-#[test]
-fn a_busy_lock_matches_the_model() {
-    for kind in kinds_or(ServerKind::Redis88) {
-        compare(kind, &busy::sequences(), scale(400, 3_000));
+    #[test]
+    fn a_busy_semaphore_matches_the_model() {
+        for kind in kinds_or(ServerKind::Valkey91) {
+            compare(kind, &shares::busy_sequences(), scale(300, 3_000));
+        }
     }
-}
 
-#[test]
-fn an_overloaded_lock_matches_the_model() {
-    for kind in kinds_or(ServerKind::Valkey91) {
-        compare(kind, &overload::sequences(), scale(200, 3_000))
-            .assert_often(&FORMS_OF_OVERLOAD, kind);
+    #[test]
+    fn a_busy_lock_matches_the_model() {
+        for kind in kinds_or(ServerKind::Redis88) {
+            compare(kind, &busy::sequences(), scale(400, 3_000));
+        }
     }
-}
 
-/// All kinds in the soak, and otherwise only this one.
-fn kinds_or(sample: ServerKind) -> Vec<ServerKind> {
-    ServerKind::ALL.into_iter().filter(|kind| is_soak() || *kind == sample).collect()
+    #[test]
+    fn an_overloaded_lock_matches_the_model() {
+        for kind in kinds_or(ServerKind::Valkey91) {
+            compare(kind, &overload::sequences(), scale(200, 3_000))
+                .assert_often(&FORMS_OF_OVERLOAD, kind);
+        }
+    }
+
+    /// All kinds in the soak, and otherwise only this one.
+    fn kinds_or(sample: ServerKind) -> Vec<ServerKind> {
+        ServerKind::ALL.into_iter().filter(|kind| is_soak() || *kind == sample).collect()
+    }
 }
 
 fn compare(kind: ServerKind, steps: &impl Strategy<Value = Vec<Step>>, sequences: usize) -> Forms {

@@ -104,7 +104,7 @@ pub(super) fn share_dependencies(workspace: &Path) -> Result<(), Trouble> {
     let mut tree = cargo(workspace_dir());
     tree.args(["tree", "--workspace", "--all-features", "--depth", "1", "--edges", "normal,dev"]);
     // As in the ordinary build of the tests.
-    for package in ["tenure-bench", "tenure-models", "tenure-world"] {
+    for package in ["tenure-bench", "tenure-models"] {
         tree.args(["--exclude", package]);
     }
     let tree = output(tree.args(["--no-dedupe", "--prefix", "none", "--format", "{p} {f}"]))?;

@@ -4,8 +4,8 @@ use std::path::PathBuf;
 
 use tenure_testkit::workspace_dir;
 
-/// The commit of 0.2.1.
-pub(crate) const COMMIT: &str = "a5d9d573";
+/// The commit of 0.2.1. xtask reads the same file.
+pub(crate) const COMMIT: &str = include_str!("../../last-release").trim_ascii();
 
 /// Where its sources and its programs are kept between runs.
 pub(super) fn dir() -> PathBuf {
