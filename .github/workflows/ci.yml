@@ -25,6 +25,7 @@ jobs:
     runs-on: ubuntu-latest
     outputs:
       jobs: ${{ steps.list.outputs.jobs }}
+      options: ${{ steps.list.outputs.options }}
     steps:
       - uses: actions/checkout@v7
       - &rust
@@ -40,6 +41,7 @@ jobs:
           more=
           if "$IS_PULL_REQUEST"; then more=changes; fi
           if "$IS_FULL"; then more=$(cargo xtask ci --list gate); fi
+          if "$IS_FULL"; then echo "options=--budgets" >>"$GITHUB_OUTPUT"; fi
           if "$IS_WEEKLY"; then more=$(echo "$more"; cargo xtask ci --list weekly; echo soak); fi
           echo "jobs=$(jq -cn --arg more "$more" '[""] + ($more | split("\n"))')" >>"$GITHUB_OUTPUT"
 
@@ -49,7 +51,8 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # The empty name is the ordinary run, which a merge needs. `changes` answers a pull request sooner.
+        # The empty name is the ordinary run. `changes` answers a pull request sooner, and adds the
+        # suites of the gate that read its files. A merge needs both.
         suite: ${{ fromJSON(needs.plan.outputs.jobs) }}
     runs-on: ubuntu-latest
     timeout-minutes: ${{ matrix.suite == 'soak' && 240 || 90 }}
@@ -98,7 +101,7 @@ jobs:
       - if: matrix.suite == 'changes'
         run: .ci/run --since HEAD^
       - if: matrix.suite != 'soak' && matrix.suite != 'changes'
-        run: .ci/run ${{ matrix.suite }}
+        run: .ci/run ${{ needs.plan.outputs.options }} ${{ matrix.suite }}
       - if: matrix.suite == 'soak'
         run: cargo xtask soak --minutes 180
       - if: matrix.suite == 'soak' && !cancelled()

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use tenure_testkit::workspace_dir;
 
-/// The commit of 0.2.1. xtask reads the same file.
+/// Its commit. xtask reads the same file.
 pub(crate) const COMMIT: &str = include_str!("../../last-release").trim_ascii();
 
 /// Where its sources and its programs are kept between runs.
