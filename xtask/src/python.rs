@@ -55,7 +55,7 @@ pub(crate) fn test_in(
 
 /// Divides the files of the tests, which mostly wait, between two processes. Each ignores one half,
 /// and has servers of its own. A name that matched both would not be run.
-const HALVES: [&str; 2] = ["*/tests/test_[a-f]*.py", "*/tests/test_[!a-f]*.py"];
+const HALVES: [&str; 2] = ["*/tests/test_[a-fw]*.py", "*/tests/test_[!a-fw]*.py"];
 
 /// A program of an environment, in the root of the workspace, where its settings are. In the
 /// package's directory, Python would import the sources instead of what is installed.

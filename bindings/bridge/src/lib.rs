@@ -35,6 +35,9 @@ mod terms;
 pub mod ticks;
 mod value;
 
+// Only for its features; see `Cargo.toml`.
+use futures as _;
+
 pub use self::{
     bell::Bell,
     call::Call,

@@ -89,8 +89,10 @@ fn own_copy() -> io::Result<PathBuf> {
 
 fn command(xtask: &Path, suite: &Suite, options: InstallOptions) -> Command {
     let niceness = match suite.load {
-        Load::Waits | Load::Crowds | Load::Alone => "0",
-        Load::Builds | Load::BuildsGo => "10",
+        Load::Waits | Load::Computes | Load::Crowds | Load::Alone => "0",
+        Load::Builds => "10",
+        // More suites wait for cargo.
+        Load::BuildsGo => "15",
         Load::Busy => "19",
     };
     let mut command = cost::timing_shell(&times(suite.name));

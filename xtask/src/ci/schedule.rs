@@ -31,7 +31,7 @@ impl<'a> Schedule<'a> {
         let mut is_crowd_waiting = false;
         for suite in self.ready() {
             // Otherwise smaller suites could keep that one waiting until the end.
-            if is_crowd_waiting && suite.load == Load::Waits {
+            if is_crowd_waiting && matches!(suite.load, Load::Waits | Load::Computes) {
                 continue;
             }
             if self.has_room_for(suite.load) {
@@ -86,12 +86,16 @@ impl<'a> Schedule<'a> {
         if running(Load::Alone) > 0 {
             return false;
         }
+        let in_real_time = running(Load::Waits) + running(Load::Computes);
+        let has_slot = running(Load::Crowds) == 0 && in_real_time < WAITING_AT_ONCE;
         match load {
             Load::Builds | Load::BuildsGo => running(load) == 0,
             // Each has phases in which it uses only one processor.
             Load::Busy => running(Load::Busy) < self.processors,
-            Load::Waits => running(Load::Crowds) == 0 && running(Load::Waits) < WAITING_AT_ONCE,
-            Load::Crowds => running(Load::Crowds) + running(Load::Waits) == 0,
+            Load::Waits => has_slot,
+            // The next build starts when one ends, since it stands earlier in the table.
+            Load::Computes => has_slot && running(Load::Builds) == 0,
+            Load::Crowds => running(Load::Crowds) + in_real_time == 0,
             Load::Alone => !self.is_running(),
         }
     }
@@ -149,6 +153,20 @@ pub(super) mod tests {
         assert_eq!(started(&mut schedule), ["a"]);
         schedule.finish("a", PASSED);
         assert_eq!(started(&mut schedule), ["b"]);
+    }
+
+    #[test]
+    fn a_suite_that_computes_in_real_time_follows_the_builds_and_takes_a_slot() {
+        let loads = [Load::Builds, Load::Builds, Load::Computes, Load::Waits, Load::Waits];
+        let names = ["a", "b", "c", "d", "e"].into_iter();
+        let mut suites: Vec<_> = names.zip(loads).map(|(name, load)| suite(name, load)).collect();
+        suites.last_mut().unwrap().needs = &["b"];
+        let mut schedule = Schedule::new(&suites.iter().collect::<Vec<_>>(), 2);
+        assert_eq!(started(&mut schedule), ["a", "d"]);
+        schedule.finish("a", PASSED);
+        assert_eq!(started(&mut schedule), ["b"]);
+        schedule.finish("b", PASSED);
+        assert_eq!(started(&mut schedule), ["c"]);
     }
 
     #[test]

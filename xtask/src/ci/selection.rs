@@ -119,7 +119,7 @@ mod tests {
             affected,
             "check:tidy rust:xtask go:fmt go:long go:test go:lint go:race compat:go go:loops"
         );
-        assert_eq!(deferred_by("go/lock.go"), "compat:command clients");
+        assert_eq!(deferred_by("go/lock.go"), "compat:command clients integration:go");
     }
 
     #[test]
@@ -202,8 +202,8 @@ mod tests {
     #[test]
     fn every_run_has_the_tests_of_each_client_and_installs_each_package() {
         let names = "test scenarios rust:library rust:command rust:alone go:test go:long python:test \
-            node:test check:clippy go:lint python:lint node:lint install:command install:python \
-            install:node compat:command";
+            integration:go node:test check:clippy go:lint python:lint node:lint install:command \
+            install:python install:node compat:command";
         let always = ordinary(Some(&[]), &[]);
         for name in names.split(' ') {
             assert!(always.iter().any(|suite| suite.name == name), "{name}");

@@ -57,6 +57,9 @@ pub(super) enum Load {
     Busy,
     /// It mostly waits for servers and programs, in real time.
     Waits,
+    /// It also runs in real time, but keeps the processors busy. It would hold up cargo's builds,
+    /// and so all suites that need those, and therefore starts after them.
+    Computes,
     /// It also runs in real time, but starts so much that no other such suite fits beside it.
     Crowds,
     /// Any other work on the host would be a fault that it has not planned.

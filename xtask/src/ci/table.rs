@@ -6,7 +6,7 @@
 //! A budget is in seconds of CPU, in a fresh clone with empty caches, on a slow host with two cores.
 
 use super::pages;
-use super::suite::Load::{Alone, Builds, BuildsGo, Busy, Crowds, Waits};
+use super::suite::Load::{Alone, Builds, BuildsGo, Busy, Computes, Crowds, Waits};
 use super::suite::Tier::{Build, Changed, First, Gate, Merge, Ordinary, Seldom, Weekly};
 use super::suite::{Paths, Suite};
 use crate::install::{MARIADB, POSTGRES, PROMTOOL, TWEMPROXY};
@@ -55,7 +55,7 @@ pub(super) const SUITES: &[Suite] = &[
     // Tests in real time.
     Suite { name: "go:long", tier: Ordinary, budget: 0, needs: &["build:go"], reads: &[CASES], load: Waits, run: go::test::long },
     Suite { name: "python:test", tier: Ordinary, budget: 0, needs: FOR_PYTHON, reads: &[PYTHON_TESTS, FIXTURES, pages::PYTHON], load: Waits, run: python::test },
-    Suite { name: "go:test", tier: Ordinary, budget: 0, needs: &["build:system", "build:race", "build:go"], reads: &[GO_TESTS, CASES, FIXTURES, pages::GO], load: Waits, run: go::test::ordinary },
+    Suite { name: "go:test", tier: Ordinary, budget: 0, needs: &["build:system", "build:race", "build:go"], reads: &[GO_TESTS, CASES, FIXTURES, pages::GO], load: Computes, run: go::test::ordinary },
     Suite { name: "rust:library", tier: Ordinary, budget: 0, needs: RUST, reads: &[LIBRARY_TESTS, CASES, FIXTURES, pages::LIBRARY], load: Crowds, run: |it| built::run(Part::Library, it) },
     Suite { name: "rust:alone", tier: Ordinary, budget: 0, needs: RUST, reads: &[COMMAND, COMMAND_TESTS], load: Crowds, run: |it| built::run(Part::Alone, it) },
     Suite { name: "rust:command", tier: Ordinary, budget: 0, needs: RUST, reads: &[COMMAND, COMMAND_TESTS, FIXTURES, pages::COMMAND, MONITORING], load: Waits, run: |it| built::run(Part::Command, it) },
@@ -64,6 +64,7 @@ pub(super) const SUITES: &[Suite] = &[
     Suite { name: "clients", tier: Merge, budget: 0, needs: WITH_RELEASES, reads: &[SYSTEM, DRIVERS], load: Waits, run: system::clients },
     Suite { name: "rust:lua", tier: Ordinary, budget: 0, needs: RUST, reads: &[CORE_TESTS], load: Waits, run: built::lua },
     Suite { name: "rust:unit", tier: Ordinary, budget: 0, needs: RUST, reads: &[COMMAND, BRIDGE, DEMO, SYSTEM, CASES, SEEDS, pages::UNIT], load: Waits, run: |it| built::run(Part::Unit, it) },
+    Suite { name: "integration:go", tier: Merge, budget: 0, needs: FOR_GO_INTEGRATION, reads: &[GO_USER, GO_FOR_LIBRARIES, FIXTURES, MONITORING, pages::GO_INTEGRATION], load: Waits, run: go::test::integration },
 
     // Checks, and tests that do not depend on the clock.
     Suite { name: "check:clippy", tier: Ordinary, budget: 0, needs: &[], reads: ALL_RUST, load: Busy, run: checks::clippy },
@@ -83,9 +84,8 @@ pub(super) const SUITES: &[Suite] = &[
     Suite { name: "check:drivers", tier: Changed, budget: 0, needs: &["check:clippy"], reads: &[CODE_OF_RUST_DRIVERS], load: Busy, run: checks::drivers },
 
     // The part of the release gate that `--since` also runs.
-    Suite { name: "go:race", tier: Seldom, budget: 0, needs: &["build:race"], reads: &[GO], load: Waits, run: go::test::long_with_race_detector },
+    Suite { name: "go:race", tier: Seldom, budget: 0, needs: &["build:race"], reads: &[GO], load: Computes, run: go::test::long_with_race_detector },
     Suite { name: "rust:lua-long", tier: Seldom, budget: 0, needs: RUST, reads: &[SCRIPTS_AND_MODEL, CORE_TESTS], load: Waits, run: built::long_lua },
-    Suite { name: "integration:go", tier: Seldom, budget: 0, needs: FOR_GO_INTEGRATION, reads: &[GO_USER, GO_FOR_LIBRARIES, FIXTURES, MONITORING, pages::GO_INTEGRATION], load: Waits, run: go::test::integration },
     Suite { name: "compat:python", tier: Seldom, budget: 0, needs: FOR_PYTHON, reads: &[PYTHON, SIGNATURES], load: Waits, run: compat::python },
     Suite { name: "compat:node", tier: Seldom, budget: 0, needs: FOR_NODE, reads: &[NODE, SIGNATURES], load: Waits, run: compat::node },
     Suite { name: "compat:go", tier: Seldom, budget: 0, needs: &["build:system", "build:integration"], reads: &[GO_API, SIGNATURES], load: Busy, run: compat::go },

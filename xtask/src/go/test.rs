@@ -51,7 +51,10 @@ pub(crate) fn ordinary(invocation: Invocation<'_>) -> Result<(), CommandFailure>
 
 /// Runs [`LONG`] without the race detector.
 pub(crate) fn long(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
-    run_at_own_servers(of_root_package().args(["-run", &long_pattern()]).args(invocation.args))
+    let mut tests = of_root_package();
+    // They mostly have one goroutine that can run, and waking a second thread costs a quarter more.
+    tests.args(["-cpu=1", "-run", &long_pattern()]);
+    run_at_own_servers(tests.args(invocation.args))
 }
 
 /// Runs [`LONG`] under the race detector.
