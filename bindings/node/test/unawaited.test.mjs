@@ -94,6 +94,21 @@ test("a commit that has failed before the end counts, unless it was awaited late
   assert.deepEqual(await run(t, main, { key, command: failing(key) }), ["invalid", "success"]);
 });
 
+test("a commit that has failed before the end counts if it was the only call", async (t) => {
+  const main = async ({ tenure, url, OPTIONS, key, command }) => {
+    const failure = new Promise((resolve) => process.on("unhandledRejection", resolve));
+    const work = async ({ data }) => {
+      void data.commit([command]);
+      await failure;
+      return "success";
+    };
+    const lock = new tenure.Client(url, OPTIONS).lock(key);
+    console.log(await lock.run(work).catch((error) => error.code));
+  };
+  const key = await keyWithText();
+  assert.deepEqual(await run(t, main, { key, command: failing(key) }), ["invalid"]);
+});
+
 test("a forgotten commit that fails early fails its job", async (t) => {
   const main = async ({ tenure, url, OPTIONS, key, command }) => {
     process.on("unhandledRejection", () => {});
