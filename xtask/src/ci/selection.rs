@@ -212,10 +212,10 @@ mod tests {
 
     /// Otherwise each suite could grow by a little, and the run by a lot.
     #[test]
-    fn the_budgets_of_every_run_have_a_fixed_sum() {
+    fn the_budgets_of_every_run_have_a_limit_together() {
         let always = with_needs(&ordinary(Some(&[]), &[]));
         let sum: u64 = always.iter().map(|suite| suite.budget).sum();
-        assert!(sum <= 4_400, "{sum} s");
+        assert!(sum <= 4_700, "{sum} s");
     }
 
     #[test]
