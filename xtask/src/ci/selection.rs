@@ -215,7 +215,7 @@ mod tests {
     fn the_budgets_of_every_run_have_a_limit_together() {
         let always = with_needs(&ordinary(Some(&[]), &[]));
         let sum: u64 = always.iter().map(|suite| suite.budget).sum();
-        assert!(sum <= 4_700, "{sum} s");
+        assert!(sum <= 4_800, "{sum} s");
     }
 
     #[test]

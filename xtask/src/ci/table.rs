@@ -51,8 +51,8 @@ pub(super) const SUITES: &[Suite] = &[
     Suite { name: "build:go", tier: Build, budget: 150, needs: &[], reads: &[GO], load: BuildsGo, run: go::test::build },
     Suite { name: "build:race", tier: Build, budget: 280, needs: &[], reads: &[GO], load: BuildsGo, run: go::test::build_with_race_detector },
     Suite { name: "build:integration", tier: Build, budget: 70, needs: &["build:go"], reads: &[GO_USER], load: BuildsGo, run: go::test::build_integration },
-    Suite { name: "build:stacks", tier: Build, budget: 300, needs: &["build:servers", "build:go"], reads: &[STACKS], load: Busy, run: stacks::build },
-    Suite { name: "build:examples", tier: Build, budget: 450, needs: &[], reads: &[LIBRARY, TESTKIT, EXAMPLES, DRIVERS], load: Busy, run: deep::build_examples },
+    Suite { name: "build:stacks", tier: Build, budget: 150, needs: &["build:servers", "build:go"], reads: &[STACKS], load: Busy, run: stacks::build },
+    Suite { name: "build:examples", tier: Build, budget: 300, needs: &[], reads: &[LIBRARY, TESTKIT, EXAMPLES, DRIVERS], load: Busy, run: deep::build_examples },
 
     // Tests in real time.
     Suite { name: "go:long", tier: Ordinary, budget: 150, needs: &["build:go"], reads: &[CASES], load: Waits, run: go::test::long },
@@ -95,18 +95,18 @@ pub(super) const SUITES: &[Suite] = &[
     Suite { name: "go:loops", tier: Seldom, budget: 50, needs: &["build:go"], reads: &[GO], load: Busy, run: go::test::loops },
 
     // The rest of the gate.
-    Suite { name: "stacks", tier: Gate, budget: 300, needs: WITH_STACKS, reads: &[MANUAL], load: Waits, run: stacks::test },
+    Suite { name: "stacks", tier: Gate, budget: 130, needs: WITH_STACKS, reads: &[MANUAL], load: Waits, run: stacks::test },
     Suite { name: "go:crowds", tier: Gate, budget: 260, needs: &["build:race"], reads: &[CASES], load: Waits, run: go::test::crowds },
     Suite { name: "rust:real", tier: Gate, budget: 25, needs: RUST, reads: &[WORLD], load: Waits, run: |it| built::run(Part::Real, it) },
-    Suite { name: "full:examples", tier: Gate, budget: 100, needs: &["build:databases", "build:system", "build:examples"], reads: &[], load: Waits, run: deep::examples },
+    Suite { name: "full:examples", tier: Gate, budget: 20, needs: &["build:databases", "build:system", "build:examples"], reads: &[], load: Waits, run: deep::examples },
     Suite { name: "full:stacks", tier: Gate, budget: 900, needs: &["build:system", "build:stacks"], reads: &[MANUAL, NODE, BRIDGE], load: Builds, run: stacks::with_slow_builds },
     Suite { name: "rust:models", tier: Gate, budget: 500, needs: GATE, reads: &[MODELS], load: Busy, run: |it| built::run(Part::Models, it) },
     Suite { name: "rust:world", tier: Gate, budget: 550, needs: RUST, reads: &[WORLD], load: Busy, run: |it| built::run(Part::World, it) },
     Suite { name: "rust:bench", tier: Gate, budget: 10, needs: GATE, reads: &[BENCH, MANUAL, FIGURES], load: Busy, run: |it| built::run(Part::Bench, it) },
     Suite { name: "check:plain", tier: Gate, budget: 80, needs: &[], reads: &[LIBRARY, COMMAND], load: Busy, run: checks::without_features },
     Suite { name: "check:doc", tier: Gate, budget: 90, needs: &[], reads: &[LIBRARY], load: Busy, run: checks::doc },
-    Suite { name: "full:first-run", tier: Gate, budget: 300, needs: &[], reads: &[LIBRARY, COMMAND, DEMO, MANUAL], load: Busy, run: first_run::run },
-    Suite { name: "full:cross", tier: Gate, budget: 300, needs: &[], reads: ALL_RUST, load: Busy, run: cross::all },
+    Suite { name: "full:first-run", tier: Gate, budget: 200, needs: &[], reads: &[LIBRARY, COMMAND, DEMO, MANUAL], load: Busy, run: first_run::run },
+    Suite { name: "full:cross", tier: Gate, budget: 200, needs: &[], reads: ALL_RUST, load: Busy, run: cross::all },
     Suite { name: "full:plans", tier: Gate, budget: 1400, needs: RUST, reads: &[WORLD], load: Busy, run: soak::plans },
     Suite { name: "go:plans", tier: Gate, budget: 900, needs: &["build:go"], reads: &[GO_TESTS], load: Busy, run: go::test::search_plans },
     Suite { name: "faults", tier: Gate, budget: 750, needs: FOR_FAULTS, reads: &[DRIVERS], load: Alone, run: system::faults },
