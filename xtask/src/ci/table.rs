@@ -110,7 +110,7 @@ pub(super) const SUITES: &[Suite] = &[
     Suite { name: "full:plans", tier: Gate, budget: 1400, needs: RUST, reads: &[WORLD], load: Busy, run: soak::plans },
     Suite { name: "go:plans", tier: Gate, budget: 900, needs: &["build:go"], reads: &[GO_TESTS], load: Busy, run: go::test::search_plans },
     Suite { name: "faults", tier: Gate, budget: 750, needs: FOR_FAULTS, reads: &[DRIVERS], load: Alone, run: system::faults },
-    Suite { name: "full:migration", tier: Gate, budget: 600, needs: CLIENTS, reads: &[DRIVERS], load: Alone, run: system::migration },
+    Suite { name: "full:migration", tier: Gate, budget: 480, needs: CLIENTS, reads: &[DRIVERS], load: Alone, run: system::migration },
     Suite { name: "full:faults", tier: Gate, budget: 2500, needs: FOR_FAULTS, reads: &[DRIVERS], load: Alone, run: system::all_faults },
 
     // Only a change of a platform's code is likely to affect these.
