@@ -76,7 +76,7 @@ func (s *State) checkState(now clock.Instant) {
 	}
 }
 
-// checkActions checks that the client is told of each change on which it must act, and of no other.
+// checkActions checks that the actions report each change that concerns the client, and no other.
 func (s *State) checkActions(before snapshot, now clock.Instant, actions Actions) {
 	hasLeft := before.MayHaveFormerPrimary || actions.Leave
 	invariant.Check(s.mayHaveFormerPrimary == hasLeft, "a former primary is suspected from the first time that the client leaves")

@@ -63,7 +63,7 @@ func (s *State) checkGivenUp(before []counted, now clock.Instant, wait Wait, war
 		if replica.isOnTrial || s.counts(replica.name) {
 			continue
 		}
-		invariant.Check(slices.Contains(warning.GaveUp, replica.name), "the user is told of each replica that is given up")
+		invariant.Check(slices.Contains(warning.GaveUp, replica.name), "a warning names each replica that is given up")
 		firstSign := wait.Sent
 		if replica.hasMissed {
 			firstSign = min(firstSign, replica.failingSince)

@@ -85,7 +85,7 @@ impl Primary {
         }
     }
 
-    /// Checks that the client is told of each change on which it must act, and of no other.
+    /// Checks that the actions report each change that concerns the client, and no other.
     fn check_actions(&self, now: Timestamp, before: Snapshot, actions: &Actions) {
         debug_assert_eq!(
             self.may_have_former_primary,

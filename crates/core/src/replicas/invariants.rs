@@ -63,7 +63,7 @@ impl Replicas {
         for replica in before.iter().filter(|it| !it.is_on_trial).filter(is_gone) {
             debug_assert!(
                 matches!(warning, Some(Warning::GaveUp(names)) if names.contains(&replica.name)),
-                "the user is told of each replica that is given up"
+                "a warning names each replica that is given up"
             );
             let signs = [replica.failing_since, replica.unheard_since];
             let first_sign = signs.into_iter().flatten().fold(wait.sent.min(now), Timestamp::min);

@@ -64,7 +64,7 @@ impl Row {
             if let Notification::Grant { token, .. } = notification {
                 debug_assert!(
                     self.has_value(token) || self.is_shared() && self.has_share(at, token),
-                    "a waiter that is told of a grant has it"
+                    "a grant message goes only to a holder"
                 );
             }
         }
